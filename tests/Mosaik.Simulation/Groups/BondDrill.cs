@@ -3,18 +3,18 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>
-/// Bonds that break while nothing else is wrong are made again: after the back-off, which doubles, and one per pair
-/// even if both ends dial at the same moment.
+/// Breaks bonds in an otherwise healthy group. They must reconnect after an exponential backoff, with one bond per pair even if both
+/// members dial simultaneously.
 /// </summary>
 internal sealed class BondDrill(GroupsWorld world, SimulationRandom random)
 {
     private const double FirstBackoffSeconds = 0.5;
     private const double Spread = 0.2;
 
-    /// <summary>A bond that has lived for so long makes up for all earlier losses, by any clock.</summary>
+    /// <summary>A bond that stays up this long resets its backoff, at any clock rate.</summary>
     private static readonly TimeSpan Healthy = TimeSpan.FromSeconds(11);
 
-    /// <summary>Two dials of ways as long as this one cross.</summary>
+    /// <summary>At this latency, the dials of both members overlap.</summary>
     private static readonly TimeSpan LongWay = TimeSpan.FromMilliseconds(150);
 
     public async Task RunAsync(SimulatedGroup group)
@@ -48,7 +48,7 @@ internal sealed class BondDrill(GroupsWorld world, SimulationRandom random)
         other.Node.BreakBonds(one.Node);
         await world.UntilAsync(() => !HaveBond(one, other), 0.1 + latency, "one-bond", $"{one} and {other} know that their bond broke");
 
-        // The end travels, then a connection, a start and its answer.
+        // The latency allowance covers the close, the new connection, and the handshake request and response.
         await world.UntilAsync(
             () => HaveBond(one, other), (backoff * (1 + Spread) / slowest) + (6 * latency) + 0.1, "one-bond",
             $"{one} and {other} have a bond again");

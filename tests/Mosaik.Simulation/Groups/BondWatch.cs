@@ -5,14 +5,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>
-/// Follows every bond of one member: none stays when its other end is gone, none ends without a reason, and its code is
-/// that of the reason.
+/// Monitors the bonds of one member. A bond must close when its peer is gone, must not close without cause, and must report the matching
+/// close code.
 /// </summary>
 internal sealed class BondWatch(GroupsWorld world, Membership member)
 {
     private const string CutOff = "is cut off";
 
-    /// <summary>What a loop may take to see what has come, and a lost message to be sent again.</summary>
+    /// <summary>Tolerance for processing delays and retransmissions.</summary>
     private static readonly TimeSpan Slack = TimeSpan.FromSeconds(1.5);
 
     private readonly HashSet<UniqueId> _known = [];
@@ -22,10 +22,10 @@ internal sealed class BondWatch(GroupsWorld world, Membership member)
 
     private GroupBonds Bonds => member.Handle.Bonds;
 
-    /// <summary>How the last bond with a peer ended, and when; null if none has.</summary>
+    /// <summary>Returns the close code and time of the last closed bond with a peer, or null if none has closed.</summary>
     public (CloseCode Code, TimeSpan At)? EndOf(PeerId peer) => _ends.TryGetValue(peer, out var end) ? end : null;
 
-    /// <summary>Meets every new bond, until the group ends.</summary>
+    /// <summary>Starts monitoring each new bond until the group terminates.</summary>
     public async Task RunAsync()
     {
         try
@@ -44,11 +44,11 @@ internal sealed class BondWatch(GroupsWorld world, Membership member)
         }
         catch (GroupTerminatedException) when (!member.IsRunning)
         {
-            // It has no bonds any more.
+            // A terminated group has no bonds to monitor.
         }
     }
 
-    /// <summary>The group has ended: every bond says so.</summary>
+    /// <summary>Checks that all bonds report their termination after the group has terminated.</summary>
     public Task EndAsync() =>
         world.ExpectAsync(Task.WhenAll(_open), 0.01, "RE-4", $"whoever waits for the end of a bond of {member} knows");
 
@@ -73,7 +73,7 @@ internal sealed class BondWatch(GroupsWorld world, Membership member)
         }
     }
 
-    /// <summary>A cut is over, maybe for a moment only. What it held back comes now, so that silence begins anew.</summary>
+    /// <summary>Restarts the silence timers when a partition heals, however briefly, because the delayed messages now arrive.</summary>
     public void OnHealed()
     {
         foreach (var bond in Bonds)
@@ -83,7 +83,7 @@ internal sealed class BondWatch(GroupsWorld world, Membership member)
         }
     }
 
-    /// <summary>The member stood still: it is given its time again.</summary>
+    /// <summary>Restarts all timers, because a paused member cannot react.</summary>
     public void Forget() => _since.Clear();
 
     private void Judge(Bond bond, bool isWrong, string fault, TimeSpan limit)
@@ -116,7 +116,7 @@ internal sealed class BondWatch(GroupsWorld world, Membership member)
             world.Fail("one-bond", $"the bond of {member} and {far} ends with {code}");
     }
 
-    /// <summary>The reset of a connection is told as the end by a member: who was cut off may see either.</summary>
+    /// <summary>A connection reset is reported like a close by the member, so an isolated member may see either that or a timeout.</summary>
     private bool IsExpected(Bond bond, CloseCode code, Membership far)
     {
         var wasBroken = member.Node.HasBrokenBonds || far.Node.HasBrokenBonds;

@@ -4,15 +4,15 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Groups;
 
-/// <summary>Calls one handle in all the ways there are, until its group ends or the world stops.</summary>
+/// <summary>Makes every kind of call on one group handle until the group terminates or the simulation stops.</summary>
 internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Question, Answer, Note> handle, int id)
 {
     private const int MostAtOnce = 5;
 
-    /// <summary>No cut, pause or election lasts longer than this.</summary>
+    /// <summary>No partition, pause or election lasts longer than this.</summary>
     private const double LongestCallSeconds = 60;
 
-    /// <summary>Nor does one trouble after the other.</summary>
+    /// <summary>No sequence of consecutive faults lasts longer than this.</summary>
     private const double LongestRepeatSeconds = 300;
 
     private static readonly TimeSpan CalmPause = TimeSpan.FromSeconds(2);
@@ -38,7 +38,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         }
     });
 
-    /// <summary>Makes one call of each kind at once.</summary>
+    /// <summary>Makes one call of each kind concurrently.</summary>
     public Task CallAllAsync() => Task.WhenAll(((int[])[0, 3, 4, 5, 7, 9]).Select(
         kind => UntilTheEndAsync(() => StepAsync(kind))));
 
@@ -57,14 +57,16 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         Ledger.Done(submission, new LogRange(index, index));
     }
 
-    /// <summary>Asks the leader, who has to answer.</summary>
+    /// <summary>Makes one strong query, which has to succeed.</summary>
     public async Task ReadLastAsync()
     {
         var start = Ledger.Tick();
         Ledger.WasRead(member, await handle.QueryAsync(default, Consistency.Strong), start);
     }
 
-    /// <summary>Calls until the group or its handle ends, which needs a cause.</summary>
+    /// <summary>
+    /// Runs <paramref name="body"/>. If the group terminates or the handle is disposed meanwhile, checks that this was expected.
+    /// </summary>
     private async Task UntilTheEndAsync(Func<Task> body)
     {
         try
@@ -114,7 +116,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         return submission;
     }
 
-    /// <summary>Calls twice under one id, and each call repeats itself: the note is executed once.</summary>
+    /// <summary>Makes two retrying calls with the same id. The note must be executed once.</summary>
     private async Task SubmitOnceAsync()
     {
         var submission = Ledger.Begin(member, [NextNote()], isExecute: true, isRepeated: true);
@@ -131,7 +133,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         }
         catch (GroupOfflineException<Note> e) when (Plan.RetainedCommands is not null && e.Reason == OfflineReason.ReplyLost)
         {
-            // A snapshot has the note, and not the reply.
+            // The note arrived in a snapshot, which does not contain the reply.
             Ledger.Failed(submission, e);
         }
     }
@@ -160,7 +162,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
     private async Task<LogRange> ExecuteManyAsync(Submission submission, CancellationToken cancellationToken) =>
         Check(submission, await handle.ExecuteManyAsync(submission.Notes, cancellationToken));
 
-    /// <summary>The machine replies with the note itself.</summary>
+    /// <summary>Checks the replies. The state machine echoes each note.</summary>
     private LogRange Check(Submission submission, IReadOnlyList<ReplyAt<Note>> answers)
     {
         if (!answers.Select(a => a.Reply).SequenceEqual(submission.Notes))
@@ -211,11 +213,11 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         }
         catch (GroupQueryOfflineException<Question>)
         {
-            // Nobody could answer.
+            // No leader could answer.
         }
     }
 
-    /// <summary>The observation is given up, the command is not.</summary>
+    /// <summary>Cancels the wait for a command, which does not cancel the command itself.</summary>
     private async Task SubmitAndCancelAsync()
     {
         using var cancel = new CancellationTokenSource();
@@ -228,7 +230,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         }
         catch (OperationCanceledException)
         {
-            // Nobody will ever tell.
+            // The outcome stays unknown.
         }
     }
 
@@ -250,7 +252,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         }
         catch (OperationCanceledException)
         {
-            // It was lost, or there is no quorum.
+            // The command was lost, or there is no quorum.
         }
     }
 
@@ -266,7 +268,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         }
         catch (DatumTooLargeException)
         {
-            // As it should be.
+            // Expected.
         }
     }
 

@@ -5,22 +5,22 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>
-/// What has to happen at once while nothing else is wrong: a process that is replaced is taken in before anybody misses
-/// the old one, silence is noticed in time, who fails or says goodbye is let go.
+/// Timing checks that run after all faults have healed: a restarted process is admitted before its old bonds time out, a crash is detected
+/// in time, and a member that fails or leaves is disconnected promptly.
 /// </summary>
 internal sealed class Encore(GroupsWorld world)
 {
-    /// <summary>A long log in small pieces over a slow link.</summary>
+    /// <summary>Allows for a long log, fetched in small batches over a slow link.</summary>
     private const double CatchUpSeconds = 60;
 
-    /// <summary>Whoever dials in vain does so again within it.</summary>
+    /// <summary>A failed dial is retried within this time.</summary>
     private static readonly TimeSpan Peace = TimeSpan.FromSeconds(1.5);
 
     private readonly SimulationRandom _random = world.RandomOf("encore");
 
     private double Latency => world.Plan.MaxLatency.TotalSeconds;
 
-    /// <summary>The delay of the greater id, meeting, and two handshakes.</summary>
+    /// <summary>Allows for the dial delay of the member with the greater id, discovery, and two handshakes.</summary>
     private double BondSeconds => 0.35 + (12 * Latency);
 
     public async Task RunAsync()
@@ -33,7 +33,7 @@ internal sealed class Encore(GroupsWorld world)
         if (_random.NextBelow(3) == 0)
             await FailAsync(any);
 
-        // Nobody who leads, and nobody whom a group cannot spare.
+        // Choose a node that leads no group and that no group needs for its quorum.
         var node = world.Nodes.FirstOrDefault(n => world.Groups.All(g =>
             g.MemberOf(n) is null or { Handle.IsLeader: false } && (!g.Plan.IsVoter(n.Index) || g.Plan.Budget > 0)));
         if (node is not null)
@@ -45,14 +45,14 @@ internal sealed class Encore(GroupsWorld world)
         }
     }
 
-    // What a plain member was before cannot be told from what it is: the old bond gives way when it is silent, and the next dial
-    // may come 5 s later.
+    // A plain (Rust-compatible) member has no incarnation, so its restart is not recognized. The old bond must time out first, and the next
+    // dial may come 5 s later.
     private double UntilMissed => world.Groups.Where(static g => g.Plan.IsMixed)
         .Select(static g => g.Plan.LongestSilence.TotalSeconds + 6).DefaultIfEmpty(0).Max();
 
     private async Task ReplaceAsync(GroupNode node)
     {
-        // Silence and the same key, or a goodbye and another one: both are reason enough.
+        // Either crash and keep the identity key, or leave gracefully and return with a new key.
         var isCrash = node.Index % 2 == 0;
         var id = node.Id;
         var at = world.Now;
@@ -82,8 +82,8 @@ internal sealed class Encore(GroupsWorld world)
     }
 
     /// <summary>
-    /// Whether a member gives up a silent one after the right number of beats: the last thing it heard was on its way
-    /// at the crash, or came up to one interval earlier.
+    /// Checks that a member drops a crashed peer after the configured number of missed heartbeats. The peer's last message was in flight at
+    /// the crash, or arrived up to one interval earlier.
     /// </summary>
     private async Task CheckSilenceAsync(Membership member, PeerId silent, TimeSpan at, double rate)
     {
@@ -98,7 +98,7 @@ internal sealed class Encore(GroupsWorld world)
             world.Fail("one-bond", $"{member} gives up {world.NameOf(silent)}, which crashed at {at}, with {end}");
     }
 
-    /// <summary>The machine of one member throws: the others let it go, and it can join again.</summary>
+    /// <summary>Makes one member's state machine throw. The others must drop the member, and it must be able to rejoin.</summary>
     private async Task FailAsync(SimulatedGroup group)
     {
         if (group.Members.LastOrDefault(m => group.TryLose(m.Node)) is not { } member)
@@ -109,7 +109,7 @@ internal sealed class Encore(GroupsWorld world)
         {
             if (world.Now > latest)
                 world.Fail("progress", $"{member} does not apply what it was given");
-            await member.CallAsync(); // once more if the leader resigned over the bonds that broke before
+            await member.CallAsync(); // retried in case the leader stepped down when bonds broke earlier
             await world.DelayAsync(TimeSpan.FromSeconds(1));
         }
 
@@ -127,13 +127,14 @@ internal sealed class Encore(GroupsWorld world)
     {
         var id = member.Handle.Id;
 
-        // A leader hands over when all it has is committed, and does not wait long for that. Plain members neither do nor follow it.
+        // A leader transfers leadership once its whole log is committed, and waits only briefly for that. Plain members do not support the
+        // transfer.
         var hasSuccessor = member.Handle.IsLeader && !world.Plan.HasNarrowStreams && !group.Plan.IsMixed
             && (!group.Plan.IsMajority || group.Plan.Budget > 0)
             && group.Members.Any(m => m != member && !group.Plan.Preferences[m.Node.Index].IsObserver);
         await member.Node.LeaveAsync(group);
 
-        // Less than any timer of an election.
+        // The limit is shorter than any election timeout.
         if (hasSuccessor)
         {
             await world.UntilAsync(
@@ -145,11 +146,11 @@ internal sealed class Encore(GroupsWorld world)
             () => group.Members.All(other => !other.Handle.Bonds.Contains(member.Node.Id)),
             2 * Latency, "one-bond", $"nobody keeps a bond with {member}, which has left");
 
-        // Gossip tells most of them by itself; neighbors of a process that has just been replaced may have none yet.
+        // Sync explicitly, because a process that has just restarted may have no gossip neighbors yet.
         await world.MeetAllAsync(member.Node);
         if (world.Nodes.Any(n => n.Network!.Discovery.Catalog.GetKnown(member.Node.Id)?.Groups.Contains(id) == true))
             world.Fail("DI-1", $"{member} has left, has told everybody, and is still listed");
-        // Members may have named it to each other until now: one dial shows them.
+        // Members may have advertised the departed peer to each other until now. Allow one more dial, which shows that it has left.
         await world.DelayAsync(TimeSpan.FromSeconds(BondSeconds));
         var known = world.Now;
         await world.DelayAsync(Peace);

@@ -4,8 +4,8 @@ using Mosaik.Groups;
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>
-/// What all clients of one group did and were told, and what all members applied: judged at once where one step shows
-/// the fault, and at the end against the log that all members have in common.
+/// Records the calls of a group's clients, their results, and the commands that members applied. Checks each step immediately where
+/// possible, and the whole history against the final log.
 /// </summary>
 internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
 {
@@ -78,7 +78,7 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
             _history.WasAcknowledged(note.ToString(), _clock);
     }
 
-    /// <summary>A call was refused: its notes may be nowhere.</summary>
+    /// <summary>Records a rejected call. Its notes must not appear in any log.</summary>
     public void Refused(Submission submission)
     {
         submission.Failure = OfflineOutcome.NotSubmitted;
@@ -86,7 +86,7 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
             _history.WasRefused(note.ToString());
     }
 
-    /// <summary>The time of a call that reads.</summary>
+    /// <summary>Advances the logical clock, to timestamp the start of a read.</summary>
     public long Tick() => ++_clock;
 
     /// <summary>A strong read was answered.</summary>
@@ -98,7 +98,7 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
             world.Fail("linearizable", $"{member} was answered a state that no member ever had: {answer}");
     }
 
-    /// <summary>A journal had this state.</summary>
+    /// <summary>Records a state that some member has reached.</summary>
     public void OnState(Answer state) => _states.Add(state);
 
     /// <summary>A member applies a note.</summary>
@@ -121,7 +121,7 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
             world.Fail("one-command", $"{member} applies {line}, {first.By} has {first.Note} of term {first.Term} there");
     }
 
-    /// <summary>A member takes over a state, as only groups that count a majority do: one that goes on where its own ends.</summary>
+    /// <summary>Checks that a loaded snapshot extends the member's own state. Only Majority groups use snapshots here.</summary>
     public void OnLoaded(Membership member, Journal journal, IReadOnlyList<Journal.Line> lines)
     {
         world.Record(member.Node.Index, "loads", lines.Count);
@@ -134,7 +134,7 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
         }
     }
 
-    /// <summary>All members have this log in the end: is it what clients were told?</summary>
+    /// <summary>Checks the results that clients received against the final log of all members.</summary>
     public void Judge(Journal final)
     {
         var places = new Dictionary<Note, Journal.Line>();
@@ -181,7 +181,7 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
         }
     }
 
-    /// <summary>What one member submits under one leader keeps its order.</summary>
+    /// <summary>Checks that the commands that one member submits in one term stay in order.</summary>
     private void JudgeOrder(Dictionary<Note, Journal.Line> places)
     {
         var last = new Dictionary<(Membership, Term), Journal.Line>();

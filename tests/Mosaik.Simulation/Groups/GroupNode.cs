@@ -10,18 +10,16 @@ using Mosaik.Simulation.Streams;
 
 namespace Mosaik.Simulation.Groups;
 
-/// <summary>
-/// A place where a node runs: its address and clock stay, its processes come and go, and sometimes its key.
-/// </summary>
+/// <summary>A simulated host. Its address and clock are fixed, while its process restarts, sometimes with a new identity key.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "the network disposes of its transport")]
 internal sealed class GroupNode
 {
     private const int Port = 4433;
 
-    /// <summary>After so long nothing that was wrong has an effect on bonds any more.</summary>
+    /// <summary>The time after which a past fault no longer affects bonds.</summary>
     private static readonly TimeSpan CalmAfter = TimeSpan.FromSeconds(8);
 
-    /// <summary>Two seconds by any clock, and the way there.</summary>
+    /// <summary>Two seconds at any clock rate, plus network latency.</summary>
     private static readonly TimeSpan LongestHandshake = TimeSpan.FromSeconds(3);
 
     private readonly GroupsWorld _world;
@@ -51,61 +49,59 @@ internal sealed class GroupNode
 
     public NodeProcessor Processor { get; }
 
-    /// <summary>Judges tickets by the clock of this node.</summary>
+    /// <summary>The ticket validator, which uses this node's clock.</summary>
     public Welcome Welcome { get; }
 
     /// <summary>Null while the node is down.</summary>
     public Network? Network { get; private set; }
 
-    /// <summary>Whether something is being done to it.</summary>
+    /// <summary>Whether a fault is currently being injected into this node.</summary>
     public bool IsBusy { get; set; }
 
     public PeerId Id => _key.PeerId;
 
     public bool IsPaused => Processor.IsPaused;
 
-    /// <summary>Seconds of its clock per second of the world.</summary>
+    /// <summary>Seconds on this node's clock per second of simulation time.</summary>
     public double ClockRate => _world.Plan.Clocks[Index].Rate;
 
-    /// <summary>Whether nothing has disturbed it for a while.</summary>
+    /// <summary>Whether no fault has affected this node recently.</summary>
     public bool IsCalm => IsCalmSince(CalmAfter);
 
-    /// <summary>Whether bonds that it has dialled were broken from outside.</summary>
+    /// <summary>Whether the simulation has broken any bond that this node dialled.</summary>
     public bool HasBrokenBonds { get; private set; }
 
-    /// <summary>Something disturbs it from now on.</summary>
     public void BeginTrouble() => _troubles++;
 
-    /// <summary>One disturbance less.</summary>
     public void EndTrouble()
     {
         _troubles--;
         _troubledUntil = _world.Now;
     }
 
-    /// <summary>Whether an entry shows a ticket that holds, by the clock of this node.</summary>
+    /// <summary>Whether a peer entry has a ticket that is valid by this node's clock.</summary>
     public bool Accepts(PeerEntry entry) => entry.ValidateTickets([Welcome], Processor.Clock.GetUtcNow(), out _);
 
-    /// <summary>When its clock shows a time: a time of the world.</summary>
+    /// <summary>Converts a time on this node's clock to simulation time.</summary>
     public TimeSpan TimeOf(DateTimeOffset time) => _world.Now + ((time - Processor.Clock.GetUtcNow()) / ClockRate);
 
-    /// <summary>Open links that it has dialled for bonds: streams, and connections of their own.</summary>
+    /// <summary>The number of open bond links that this node dialled: streams and dedicated connections.</summary>
     public int OpenBonds => _links.Count(static link => link.CloseInfo is null);
 
-    /// <summary>Whether it has dialled one shared connection per peer at most.</summary>
+    /// <summary>Whether this node has dialled at most one shared connection per peer.</summary>
     public bool SharesOnce => _tap?.Open(WireProtocol.SharedGroups.Alpn).CountBy(static c => c.RemoteId).All(static c => c.Value == 1) ?? true;
 
-    /// <summary>When somebody has dialled it last for a bond.</summary>
+    /// <summary>When a peer last dialled this node for a bond.</summary>
     public TimeSpan DialledAt { get; private set; }
 
-    /// <summary>How often it has dialled for a bond and was answered.</summary>
+    /// <summary>The number of this node's bond dials that connected.</summary>
     public int Dials { get; private set; }
 
-    /// <summary>What it is in a group now; null if it is no member.</summary>
+    /// <summary>Returns this node's membership in a group, or null if it is not a member.</summary>
     public Membership? MemberOf(SimulatedGroup group) => _members.GetValueOrDefault(group);
 
-    /// <summary>A process starts, with nothing but its key and perhaps a disk.</summary>
-    /// <param name="hasNewKey">Whether even that is another one.</param>
+    /// <summary>Starts a process that retains only its identity key and, if it has one, its disk.</summary>
+    /// <param name="hasNewKey">Whether to start with a new key and an empty disk.</param>
     public async Task StartAsync(bool hasNewKey = false)
     {
         if (hasNewKey)
@@ -138,7 +134,7 @@ internal sealed class GroupNode
 
     public void Join(SimulatedGroup group) => _members[group] = new Membership(_world, this, group, _lives++);
 
-    /// <summary>Leaves a group, politely.</summary>
+    /// <summary>Leaves a group gracefully.</summary>
     public async Task LeaveAsync(SimulatedGroup group)
     {
         var member = _members[group];
@@ -146,11 +142,11 @@ internal sealed class GroupNode
         _members.Remove(group);
     }
 
-    /// <summary>Joins a group again that has failed here, while the handles of before are still open.</summary>
+    /// <summary>Rejoins a group that has failed on this node, while the old handles are still open.</summary>
     public async Task RejoinAsync(SimulatedGroup group)
     {
         var failed = _members[group];
-        if (Network!.Discovery.Me.Entry.Groups.Contains(failed.Handle.Id)) // it runs
+        if (Network!.Discovery.Me.Entry.Groups.Contains(failed.Handle.Id)) // the node is running
             _world.Fail("one-bond", $"{failed} has failed and goes on listing the group");
         Join(group);
         await failed.LeaveAsync();
@@ -158,10 +154,10 @@ internal sealed class GroupNode
             _world.Fail("one-bond", $"{_members[group]} does not list its group");
     }
 
-    /// <summary>Leaves the network, politely or not.</summary>
+    /// <summary>Stops the node gracefully, or crashes it.</summary>
     public async Task StopAsync(bool crash = false)
     {
-        // Whoever stops a node has found it running.
+        // Callers stop only running nodes.
         var node = Network!;
         Network = null;
         _world.Record(Index, crash ? "crashes" : "stops", _lives);
@@ -179,7 +175,7 @@ internal sealed class GroupNode
         _members.Clear();
     }
 
-    /// <summary>Breaks the bonds that it has dialled with another node.</summary>
+    /// <summary>Breaks the bonds that this node dialled to another node.</summary>
     public void BreakBonds(GroupNode other)
     {
         HasBrokenBonds = true;
@@ -198,7 +194,7 @@ internal sealed class GroupNode
         _ = _world.Spawn($"a handshake of n{Index}", () => CheckHandshakeAsync(connection));
     }
 
-    /// <summary>In time a connection is a bond, or closed.</summary>
+    /// <summary>Checks that a connection becomes a bond or closes within the handshake timeout.</summary>
     private async Task CheckHandshakeAsync(ITransportConnection connection)
     {
         var id = new byte[UniqueId.Length];
@@ -211,7 +207,7 @@ internal sealed class GroupNode
 
     private bool IsCalmSince(TimeSpan duration) => _troubles == 0 && _world.Now - _troubledUntil >= duration;
 
-    /// <summary>Honest members refuse each other for few reasons.</summary>
+    /// <summary>Checks that a peer rejected a connection only for a reason that is possible between correct members.</summary>
     private void CheckRefusal(PeerId peer, TransportCloseInfo end)
     {
         if (end is not { Kind: TransportCloseKind.Application, IsRemote: true })
@@ -226,7 +222,7 @@ internal sealed class GroupNode
             _world.Fail("one-bond", $"{_world.NameOf(peer)} refuses n{Index} with {end.Code}");
     }
 
-    /// <summary>For the message of a failure.</summary>
+    /// <summary>Describes the node for failure messages.</summary>
     public string Describe() =>
         $"n{Index}{(Network is null ? " down" : "")}{(IsPaused ? " paused" : "")} "
         + string.Join(" | ", _members.Values.Select(static member => member.Describe()));

@@ -4,7 +4,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Groups;
 
-/// <summary>What one group of a run is like: who is in it as what, its timing and its limits.</summary>
+/// <summary>The random configuration of one group: its members, roles, timeouts and limits.</summary>
 internal sealed class GroupPlan
 {
     private readonly SimulationRandom _random;
@@ -48,15 +48,15 @@ internal sealed class GroupPlan
 
     public int Index { get; }
 
-    /// <summary>How many voters a majority is counted of; 0 = <see cref="Safety.Available"/>.</summary>
+    /// <summary>The n of Majority(n); 0 = <see cref="Safety.Available"/>.</summary>
     public int Voters { get; }
 
     public bool IsMajority => Voters > 0;
 
-    /// <summary>Whether half of the members are plain.</summary>
+    /// <summary>Whether half of the members are plain (Rust-compatible, without .NET extensions).</summary>
     public bool IsMixed { get; }
 
-    /// <summary>Of so many voters one can be lost between two replacements.</summary>
+    /// <summary>The number of voters that may fail before they are replaced.</summary>
     public int Budget => Voters - ((Voters / 2) + 1);
 
     public IReadOnlyList<bool> IsMember { get; }
@@ -76,10 +76,10 @@ internal sealed class GroupPlan
 
     public TimeSpan ReplacementDelay { get; }
 
-    /// <summary>How long a bond may last when nothing comes any more.</summary>
+    /// <summary>The longest time until a silent bond times out.</summary>
     public TimeSpan LongestSilence => (Heartbeat * (_maxMissed + 1)) + _jitter;
 
-    /// <summary>How long a bond has to last at least when nothing comes any more.</summary>
+    /// <summary>The shortest time until a silent bond times out.</summary>
     public TimeSpan ShortestSilence => Heartbeat + _jitter + ((Heartbeat - _jitter) * (_maxMissed - 1));
 
     public int Capacity { get; }
@@ -89,10 +89,10 @@ internal sealed class GroupPlan
     /// <summary>Whether commands are so large that the buffers of the transport fill.</summary>
     public bool IsFat { get; }
 
-    /// <summary>Whether calls can be repeated, and clients do so.</summary>
+    /// <summary>Whether idempotent retries are enabled and used by clients.</summary>
     public bool IsRepeatable { get; }
 
-    /// <summary>How many commands are kept for members that were away; null = all, and no member gets a snapshot.</summary>
+    /// <summary>The number of commands retained for lagging members. Null retains all and disables snapshots.</summary>
     public int? RetainedCommands { get; }
 
     public int MaxCommandBytes { get; }
@@ -106,7 +106,7 @@ internal sealed class GroupPlan
     /// <summary>The longest pause of a client between two calls.</summary>
     public TimeSpan Pause { get; }
 
-    /// <summary>Handles of each member, each with a client of its own.</summary>
+    /// <summary>The number of handles per member. Each handle has its own client.</summary>
     public int Handles { get; }
 
     public bool IsVoter(int node) => node < Voters;
@@ -154,7 +154,7 @@ internal sealed class GroupPlan
         + $"{MaxBatchCommands}, buffered {MaxBufferedBytes} B, pause {Pause.TotalMilliseconds} ms, {Handles} handles"
         + (IsRepeatable ? ", repeatable" : "") + (RetainedCommands is { } count ? $", snapshots behind {count}" : "");
 
-    /// <summary>The first member wants to lead, so that somebody does.</summary>
+    /// <summary>Draws a leadership preference. The first member always gets Normal, so that a leader can be elected.</summary>
     private LeadershipPreference DrawPreference(int node)
     {
         if (node == 0 || !Chance(0.3))

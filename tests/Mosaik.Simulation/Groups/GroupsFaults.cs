@@ -1,8 +1,7 @@
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>
-/// Makes the troubles of a plan happen. A node that has one trouble already is spared a second, and voters are not lost
-/// in greater number than their group can bear.
+/// Injects the faults of a plan. A node has at most one process fault at a time, and a group never loses more voters than it tolerates.
 /// </summary>
 internal sealed class GroupsFaults(GroupsWorld world)
 {
@@ -83,16 +82,16 @@ internal sealed class GroupsFaults(GroupsWorld world)
             case FaultKind.Revocation when world.Plan.HasTickets:
                 world.Faults.Count(fault.Kind);
                 world.Record(node.Index, "loses its ticket");
-                node.Network!.Discovery.ReplaceTicket(world.Welcome.Issue(fault.Duration / 2)); // it runs
+                node.Network!.Discovery.ReplaceTicket(world.Welcome.Issue(fault.Duration / 2)); // the node is running
                 await world.DelayAsync(fault.Duration);
                 node.Network.Discovery.ReplaceTicket(world.Welcome.Issue(null));
                 break;
             default:
-                break; // it would cost more than the group can bear, or there is nothing to be lost
+                break; // the group would not tolerate the fault, or the fault does not apply
         }
     }
 
-    /// <summary>The machine throws at the next note: the group ends on this node, and nothing else does.</summary>
+    /// <summary>Makes the state machine throw at the next note. Only this group on this node may terminate.</summary>
     private async Task BreakMachineAsync(GroupNode node, SimulatedGroup group, Membership member, GroupFault fault)
     {
         member.Break();
@@ -109,7 +108,7 @@ internal sealed class GroupsFaults(GroupsWorld world)
         await node.RejoinAsync(group);
     }
 
-    /// <summary>Breaks the bonds with some others, and again when they are back.</summary>
+    /// <summary>Repeatedly breaks the bonds between a node and some of its peers.</summary>
     private async Task BreakAsync(GroupNode node, GroupFault fault)
     {
         world.Faults.Count(fault.Kind);

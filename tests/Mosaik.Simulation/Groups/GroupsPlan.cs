@@ -3,8 +3,8 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>
-/// Everything that is decided before a run, drawn from the stream <c>plan</c> of its seed. Swarm testing: each kind of
-/// fault and each knob is on or off per seed, so that seeds differ in kinds and not only in luck.
+/// The parameters of one run, drawn from the seed's random stream <c>plan</c>. Swarm testing: each seed enables its own subset of the fault
+/// kinds and options.
 /// </summary>
 internal sealed class GroupsPlan
 {
@@ -45,7 +45,7 @@ internal sealed class GroupsPlan
 
     public int Nodes { get; }
 
-    /// <summary>Whether all have a data directory, and all groups count a majority.</summary>
+    /// <summary>Whether all nodes have a data directory and all groups use Majority.</summary>
     public bool HasDisks { get; }
 
     public IReadOnlyList<GroupPlan> Groups { get; }
@@ -59,7 +59,7 @@ internal sealed class GroupsPlan
 
     public int StreamWindow { get; }
 
-    /// <summary>Whether a burst of commands takes many ways there and back.</summary>
+    /// <summary>Whether flow control makes a burst of commands take many round trips.</summary>
     public bool HasNarrowStreams => StreamWindow < WideWindow;
 
     public int MaxChunkBytes { get; }

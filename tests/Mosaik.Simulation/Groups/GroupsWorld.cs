@@ -3,15 +3,11 @@ using Mosaik.Simulation.Streams;
 
 namespace Mosaik.Simulation.Groups;
 
-/// <summary>
-/// One run: whole nodes that are members of groups, clients on all of them, what goes wrong, and what must be true all
-/// the same.
-/// </summary>
+/// <summary>One run of full nodes that form groups, with clients on every node, injected faults, and invariant checks.</summary>
 /// <remarks>
-/// The public API is used as an application uses it; nothing inside is looked at. After the last fault everything heals
-/// and clients are calm: then all members of a group have one leader and one bond with each other, every
-/// call succeeds, all journals are equal, and what clients were told is judged against them. After
-/// the end nothing may be left (RE-1).
+/// This is a black-box test of the public API. After the last fault the network heals and clients slow down. Each group must then have one
+/// leader and one bond per pair of members, every call must succeed, and all journals must be equal and match the results that clients
+/// received. Nothing may leak after shutdown (RE-1).
 /// </remarks>
 internal sealed class GroupsWorld : NodeWorld
 {
@@ -43,21 +39,21 @@ internal sealed class GroupsWorld : NodeWorld
 
     public IEnumerable<Membership> Members => Groups.SelectMany(static group => group.Members);
 
-    /// <summary>A key belongs to a node from now on.</summary>
+    /// <summary>Records which node owns a peer id.</summary>
     public void Introduce(PeerId id, int node) => _names[id] = node;
 
-    /// <summary>Which node has or had a key.</summary>
+    /// <summary>Returns the name of the node that has or had a peer id.</summary>
     public string NameOf(PeerId? id) =>
         id is { } known && _names.TryGetValue(known, out var node) ? $"n{node}" : "nobody";
 
-    /// <summary>The node that has a key now.</summary>
+    /// <summary>Returns the node that currently has a peer id.</summary>
     public GroupNode? NodeOf(PeerId id) => Nodes.FirstOrDefault(node => node.Id == id);
 
-    /// <summary>Everybody gets to know what a node says of itself.</summary>
+    /// <summary>Syncs a node's catalog with every other node, so that all have its current peer entry.</summary>
     public Task MeetAllAsync(GroupNode node) =>
         Task.WhenAll(Nodes.Select(other => SyncAsync(node.Network, other.Network)));
 
-    /// <summary>Whether all members of a group are connected with each other, and once only.</summary>
+    /// <summary>Whether each pair of members of a group is connected exactly once.</summary>
     public bool HasOneConnectionPerBond() => Nodes.All(static node => node.SharesOnce) && Nodes.Sum(static node => node.OpenBonds)
         == Groups.Sum(static group => group.Members.Count() * (group.Members.Count() - 1) / 2);
 
@@ -90,7 +86,7 @@ internal sealed class GroupsWorld : NodeWorld
         foreach (var node in Plan.Loss > 0 ? Nodes : [])
             node.EndTrouble();
 
-        // Bonds that the last fault broke are given up by then.
+        // Wait until the bonds that the last fault broke have timed out.
         await DelayAsync(Groups.Max(static group => group.Plan.LongestSilence) * 1.1);
         await UntilAsync(
             () => Groups.All(static group => group.IsAtRest()), ConvergenceSeconds, "convergence",

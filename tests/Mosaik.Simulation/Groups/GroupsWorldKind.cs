@@ -1,9 +1,8 @@
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>
-/// The world <c>groups</c>: whole nodes that replicate a journal, in virtual time on the in-memory transport. In
-/// <c>groups/plain</c> half of them send no extensions, as Rust members; in <c>groups/disks</c> all have a data directory, and any
-/// number of them may crash.
+/// The simulation <c>groups</c>: full nodes replicate a journal in virtual time on the in-memory transport. In <c>groups/plain</c>, half of
+/// the nodes send no extensions, like Rust members. In <c>groups/disks</c>, all nodes have a data directory and any number may crash.
 /// </summary>
 internal sealed class GroupsWorldKind(bool isMixed = false, bool hasDisks = false) : IWorld
 {
@@ -14,7 +13,7 @@ internal sealed class GroupsWorldKind(bool isMixed = false, bool hasDisks = fals
     public string Summary =>
         "3-7 whole nodes in 1-3 groups; calls, bonds, leaders, logs, tickets, restarts";
 
-    /// <summary>A seed is a minute of up to seven nodes, a third of a second of computing.</summary>
+    /// <summary>Runs a fifth of the seeds, because each simulates a minute of up to seven nodes and costs about 0.3 s of CPU time.</summary>
     public int SeedsAmongAll(int seeds) => (seeds + 4) / 5;
 
     public RunResult Run(ulong seed, RunOptions options)

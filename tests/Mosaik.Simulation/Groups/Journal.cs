@@ -7,8 +7,8 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>
-/// The state machine of the world: it keeps every note with its place. It judges what it is given at once, because
-/// nobody else sees it in this order.
+/// The simulation's state machine, which records every note with its log position. It checks each note as it is applied, because only the
+/// state machine sees that order.
 /// </summary>
 [WireName("journal")]
 internal sealed class Journal(Membership owner) : IStateMachine<Note, Question, Answer, Note>, ISnapshotable
@@ -39,16 +39,15 @@ internal sealed class Journal(Membership owner) : IStateMachine<Note, Question, 
     /// <inheritdoc/>
     public IDatumCodec<Answer> ResultCodec { get; } = DatumCodec.Of<Answer>();
 
-    /// <summary>What was applied, in this order.</summary>
+    /// <summary>The applied notes, in order.</summary>
     public IReadOnlyList<Line> Lines => _lines;
 
     /// <summary>The index of the last note.</summary>
     public ulong Last => _lines.Count == 0 ? 0 : _lines[^1].Index;
 
-    /// <summary>The state now.</summary>
     public Answer State => StateAfter(_lines.Count);
 
-    /// <summary>The state after so many notes.</summary>
+    /// <summary>Returns the state after the first <paramref name="count"/> notes.</summary>
     public Answer StateAfter(int count) => new(count, _hashes[count]);
 
     /// <summary>The note at an index; null if there is none.</summary>
@@ -137,9 +136,9 @@ internal sealed class Journal(Membership owner) : IStateMachine<Note, Question, 
         _hashes.Add(XxHash3.Hash(bytes));
     }
 
-    /// <summary>One note in its place.</summary>
+    /// <summary>A note and its log position.</summary>
     /// <param name="Index">Its index in the log.</param>
-    /// <param name="Term">The term in which it got there.</param>
+    /// <param name="Term">The term of its log entry.</param>
     /// <param name="Note">The note.</param>
     [StructLayout(LayoutKind.Auto)]
     internal readonly record struct Line(ulong Index, Term Term, Note Note);

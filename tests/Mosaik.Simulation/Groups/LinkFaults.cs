@@ -2,11 +2,11 @@ using System.Net;
 
 namespace Mosaik.Simulation.Groups;
 
-/// <summary>What can go wrong between nodes, while each of them runs as it should.</summary>
-/// <param name="world">The world.</param>
-/// <param name="hosts">Where its nodes are.</param>
-/// <param name="maxLatency">What the links are like otherwise.</param>
-/// <param name="loss">The same.</param>
+/// <summary>Injects network faults between healthy nodes.</summary>
+/// <param name="world">The simulation.</param>
+/// <param name="hosts">The addresses of the nodes.</param>
+/// <param name="maxLatency">The maximum link latency when no fault is active.</param>
+/// <param name="loss">The loss rate of the links.</param>
 internal sealed class LinkFaults(NodeWorld world, IReadOnlyList<IPAddress> hosts, TimeSpan maxLatency, double loss)
 {
     /// <summary>All links are slow for a while.</summary>
@@ -19,9 +19,7 @@ internal sealed class LinkFaults(NodeWorld world, IReadOnlyList<IPAddress> hosts
         world.Transports.Links.Default = NodeWorld.Links(maxLatency, loss);
     }
 
-    /// <summary>
-    /// Some nodes cannot reach the others; of a one-way cut only a single node is not heard by them, or does not hear.
-    /// </summary>
+    /// <summary>Partitions the nodes for a while. A one-way fault blocks only the messages from one node to some others.</summary>
     public async Task CutAsync(GroupFault fault)
     {
         world.Faults.Count(fault.Kind);

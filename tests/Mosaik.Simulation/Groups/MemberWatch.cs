@@ -3,10 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Groups;
 
-/// <summary>
-/// Waits for everything that can be awaited of one member, again and again: what is met must end its wait, and what
-/// ends must have been met.
-/// </summary>
+/// <summary>Repeatedly awaits every condition of one member. A wait must complete if and only if its condition is met.</summary>
 internal sealed class MemberWatch
 {
     private readonly GroupsWorld _world;
@@ -54,7 +51,7 @@ internal sealed class MemberWatch
         Follow("two bonds", () => Group.Bonds.WhenAny(static bonds => bonds.Count >= 2), () => Group.Bonds.Count >= 2);
         Add(new Wait("committed less", _ =>
         {
-            // What happens to the journal is the truth.
+            // A rebuilt journal is the ground truth for a rollback.
             var before = _member.Rebuilds;
             var reverted = when.Committed().Reverted();
             return (() => _member.Rebuilds > before, () => reverted.WaitAsync().AsTask());
@@ -91,7 +88,7 @@ internal sealed class MemberWatch
         }
     }
 
-    /// <summary>The group has ended: every wait ends.</summary>
+    /// <summary>Checks that every wait completes after the group has terminated.</summary>
     public async Task EndAsync()
     {
         _isOver = true;
@@ -100,7 +97,7 @@ internal sealed class MemberWatch
         if (!_leadership.IsCancellationRequested)
             _world.Fail("one-leader", $"{_member} has ended, and its leadership token is not cancelled");
 
-        // Whoever begins to wait now is told at once.
+        // A wait that starts after termination must complete immediately.
         await _world.ExpectAsync(Group.When.Offline().WaitAsync().AsTask(), 0.01, "RE-4", $"{_member} is offline");
         foreach (var wait in _waits)
         {
@@ -109,7 +106,7 @@ internal sealed class MemberWatch
         }
     }
 
-    /// <summary>What holds or does not, and its opposite.</summary>
+    /// <summary>Monitors a Boolean condition, alternating with its negation.</summary>
     private void Follow(string what, Func<GroupCondition> condition, Func<bool>? truth = null) =>
         Add(new Wait(what, isInverted =>
         {
@@ -130,7 +127,7 @@ internal sealed class MemberWatch
             return () => truth(start);
         });
 
-    /// <summary>What changes from some moment on: what is seen to have changed has to be told.</summary>
+    /// <summary>Monitors a condition that signals a change since its creation. Every observed change must be signalled.</summary>
     private void Follow<T>(string what, Func<GroupCondition<T>> condition, Func<Func<bool>> begin, Func<T, bool>? isRight = null) =>
         Add(new Wait(what, _ =>
         {
@@ -170,24 +167,24 @@ internal sealed class MemberWatch
         }
         catch (GroupTerminatedException) when (!_member.IsRunning || _isOver)
         {
-            // Nothing of it will ever be met, but for what is true of every group that has ended. A machine that fails
-            // right after it was rebuilt ends the group before the reversal is published.
+            // The wait may fail only if its condition is not met. The exception is a state machine that fails right after a rebuild, which
+            // terminates the group before the rollback is published.
             if (wait.IsMet() && !(wait.IsExact && _member.IsBroken))
                 _world.Fail("progress", $"{_member} has ended: '{wait.What}' is met, and its wait failed");
         }
     });
 
-    /// <summary>One condition, and the wait for it or for its opposite.</summary>
+    /// <summary>A condition and the current wait for it or its negation.</summary>
     private sealed class Wait(string what, Func<bool, (Func<bool> IsMet, Func<Task> WaitAsync)> make)
     {
-        /// <summary>Between publishing and waking a value may change back, but not always.</summary>
+        /// <summary>A value may change back before the waiter wakes, but not more than this many times in a row.</summary>
         public const int MostEarly = 8;
 
         public string What => what;
 
         public bool CanInvert { get; init; }
 
-        /// <summary>Whether what was met once stays so.</summary>
+        /// <summary>Whether the condition stays met once it is met.</summary>
         public bool IsExact { get; init; }
 
         public bool IsInverted { get; private set; } = true;
@@ -196,10 +193,10 @@ internal sealed class MemberWatch
 
         public Task Task { get; private set; } = Task.CompletedTask;
 
-        /// <summary>Whether it was met when it was looked at last.</summary>
+        /// <summary>Whether the condition was met at the last check.</summary>
         public bool WasMet { get; set; }
 
-        /// <summary>How often in a row it ended and was not met.</summary>
+        /// <summary>The number of consecutive waits that completed while the condition was not met.</summary>
         public int Early { get; set; }
 
         public void Begin(MemberWatch owner)

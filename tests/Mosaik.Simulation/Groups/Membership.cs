@@ -3,9 +3,7 @@ using Mosaik.Groups.Protocol.Raft.Leaving;
 
 namespace Mosaik.Simulation.Groups;
 
-/// <summary>
-/// One process as a member of one group, from joining until the end of it: its handles, journal and clients.
-/// </summary>
+/// <summary>One process's membership in one group, from joining until termination: its handles, journal and clients.</summary>
 internal sealed class Membership
 {
     private readonly GroupsWorld _world;
@@ -23,7 +21,7 @@ internal sealed class Membership
         _world = world;
         (Node, Group, Life) = (node, group, life);
         _joinedAt = world.Now;
-        Journal = null!; // made by the factory, at once
+        Journal = null!; // set by CreateJournal during Join
         var options = group.Plan.OptionsOf(node.Index, node.Welcome);
 
         // A member joins while its node runs.
@@ -45,42 +43,40 @@ internal sealed class Membership
 
     public int Life { get; }
 
-    /// <summary>A handle that is open as long as the member is.</summary>
+    /// <summary>A handle that stays open for the whole membership.</summary>
     public Group<Note, Question, Answer, Note> Handle => _handles[0];
 
     public Journal Journal { get; private set; }
 
     public BondWatch BondWatch { get; }
 
-    /// <summary>How often the machine was rebuilt.</summary>
+    /// <summary>The number of times that the state machine was rebuilt.</summary>
     public int Rebuilds { get; private set; }
 
-    /// <summary>Whether it is leaving or was crashed: calls may find it gone.</summary>
+    /// <summary>Whether the member is leaving or has crashed, so that calls may fail.</summary>
     public bool IsEnding { get; private set; }
 
-    /// <summary>Whether its machine threw.</summary>
+    /// <summary>Whether the state machine has thrown.</summary>
     public bool IsBroken { get; private set; }
 
     public bool IsRunning => !IsEnding && !IsBroken;
 
-    /// <summary>Whether it runs, and has for a while.</summary>
+    /// <summary>Whether the member has been running for more than a second.</summary>
     public bool IsSettled => IsRunning && _world.Now - _joinedAt > TimeSpan.FromSeconds(1);
 
-    /// <summary>Whether it ended without a word.</summary>
     public bool HasCrashed { get; private set; }
 
-    /// <summary>Whether the next note is too much for the machine.</summary>
+    /// <summary>Whether the state machine will throw at the next note.</summary>
     public bool IsDoomed { get; private set; }
 
     public void Break() => IsDoomed = true;
 
-    /// <summary>It was spared.</summary>
     public void Mend() => IsDoomed = false;
 
-    /// <summary>Starts something that must end with the member.</summary>
+    /// <summary>Starts a task that must complete when the member terminates.</summary>
     public void Spawn(string what, Func<Task> body) => _loops.Add(_world.Spawn($"{what} of {this}", body));
 
-    /// <summary>The machine is about to apply a note.</summary>
+    /// <summary>Called before the state machine applies a note.</summary>
     public void BeforeApply()
     {
         if (!IsDoomed)
@@ -106,7 +102,7 @@ internal sealed class Membership
         BondWatch.Look();
     }
 
-    /// <summary>What was acknowledged here has been applied here, at its index.</summary>
+    /// <summary>Checks that acknowledged notes have been applied on this member at their assigned indexes.</summary>
     public void CheckApplied(Submission submission, LogRange range)
     {
         for (var i = 0; i < submission.Notes.Length; i++)
@@ -118,10 +114,10 @@ internal sealed class Membership
         }
     }
 
-    /// <summary>It is quiet: every call succeeds, on every member.</summary>
+    /// <summary>Checks that every kind of call succeeds promptly after the faults have healed.</summary>
     public async Task CheckServiceAsync()
     {
-        // Two ways there and back, and no timer in between.
+        // Allow two round trips, but no wait for a timer.
         var latency = _world.Plan.MaxLatency.TotalSeconds;
         var seconds = 0.1 + (5 * latency);
         var client = new Client(_world, this, Handle, Group.NextClient());
@@ -131,16 +127,16 @@ internal sealed class Membership
         await _world.ExpectAsync(client.ReadLastAsync(), seconds, "progress", $"{this} has an answer of its leader");
     }
 
-    /// <summary>Whether an acknowledged note may be gone: it was said to be, or this process is no more.</summary>
+    /// <summary>Whether an acknowledged note may be missing, because its rollback was reported or this member has stopped.</summary>
     public bool MayHaveLost(Note note) => !IsRunning || _reverted.Contains(note);
 
-    /// <summary>Calls in every way on every handle: each call has to end, with the group at the latest.</summary>
+    /// <summary>Starts every kind of call on every handle. Each call must complete by the time the group terminates.</summary>
     public async Task CallAsync()
     {
         foreach (var handle in _handles)
             _loops.Add(new Client(_world, this, handle, Group.NextClient()).CallAllAsync());
 
-        // Some of them are on their way then.
+        // Return while some calls are in flight.
         await _world.DelayAsync(_world.Plan.MaxLatency * (Life % 3 / 2.0));
     }
 
@@ -177,14 +173,14 @@ internal sealed class Membership
         await EndAsync();
     }
 
-    /// <summary>Its node is going.</summary>
+    /// <summary>Called before the member's node stops.</summary>
     public void BeginEnd(bool isCrash)
     {
         IsEnding = true;
         HasCrashed = isCrash;
     }
 
-    /// <summary>The node is going, or its machine has failed: everything that waits must end.</summary>
+    /// <summary>Checks that all waits complete after the node has stopped or the state machine has failed.</summary>
     public async Task EndAsync()
     {
         IsEnding = true;
@@ -201,7 +197,7 @@ internal sealed class Membership
         await CheckLateCallAsync(Handle, isClosed: false);
     }
 
-    /// <summary>Every reversal was told, once it is quiet.</summary>
+    /// <summary>Checks that every rollback was reported. Call it after the faults have healed.</summary>
     public void CheckReversals()
     {
         if (_replaced.Count > 0)
@@ -211,7 +207,7 @@ internal sealed class Membership
     /// <inheritdoc/>
     public override string ToString() => $"n{Node.Index}/g{Group.Plan.Index}.{Life}";
 
-    /// <summary>For the message of a failure.</summary>
+    /// <summary>Describes the member for failure messages.</summary>
     public string Describe() =>
         $"{this} {Handle.State} {(Handle.IsOnline ? "online" : "offline")} leader {_world.NameOf(Handle.Leader)} "
         + $"committed {Handle.Committed} log {Handle.LogPosition} notes {Journal.State.Count} bonds "
@@ -228,7 +224,7 @@ internal sealed class Membership
     private async Task WhenHandedOverAsync() =>
         await Handle.When.Status.WaitAsync(static status => status.Core.Departure == DeparturePhase.Final, CancellationToken.None);
 
-    /// <summary>A handle that was closed takes no calls; one of a group that has ended ends them at once.</summary>
+    /// <summary>Checks that a call fails immediately on a disposed handle or a terminated group.</summary>
     private async Task CheckLateCallAsync(Group<Note, Question, Answer, Note> handle, bool isClosed)
     {
         try
@@ -238,11 +234,11 @@ internal sealed class Membership
         }
         catch (ObjectDisposedException)
         {
-            // As it should be.
+            // Expected.
         }
         catch (GroupTerminatedException) when (!isClosed)
         {
-            // The group has ended, and the handle is still open.
+            // The group has terminated, but the handle is still open.
         }
     }
 
@@ -251,7 +247,7 @@ internal sealed class Membership
         if (Journal is { } old)
         {
             if (!_hasJoined)
-                return new Journal(this); // of a further handle: not used
+                return new Journal(this); // for an additional handle; never used
             if (Group.Plan.IsMajority)
                 _world.Fail("commits-stay", $"{this} takes back committed notes");
             Rebuilds++;
@@ -291,5 +287,5 @@ internal sealed class Membership
         _reverted.UnionWith(old.Lines.Skip(old.Count(kept)).Select(static line => line.Note));
 }
 
-/// <summary>What a machine throws that is to fail.</summary>
+/// <summary>The injected failure of a state machine.</summary>
 internal sealed class BrokenMachineException() : Exception("the machine is broken");

@@ -4,8 +4,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>
-/// Where one node runs, with the clock it reads: it can stop for a while, as a process does that is suspended. Its
-/// clock goes on; what would have happened meanwhile happens afterwards, in its order.
+/// The scheduler and clock of one node, which can be paused like a suspended process. The clock keeps running during a pause, and the
+/// deferred work runs afterwards in order.
 /// </summary>
 internal sealed class NodeProcessor(SimulationScheduler world, SimulationClock clock)
     : TaskScheduler, IContinuationScheduler
@@ -13,7 +13,7 @@ internal sealed class NodeProcessor(SimulationScheduler world, SimulationClock c
     private readonly IContinuationScheduler _world = world;
     private readonly Queue<IThreadPoolWorkItem> _held = new();
 
-    /// <summary>The clock; its timers do not fire while the node stands still.</summary>
+    /// <summary>The node's clock. Its timers do not fire while the node is paused.</summary>
     public TimeProvider Clock => field ??= new HeldClock(this, clock);
 
     public bool IsPaused { get; private set; }

@@ -6,10 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Groups;
 
-/// <summary>One command: it writes itself into the journal. No two are the same.</summary>
-/// <param name="Client">Who submitted it.</param>
-/// <param name="Number">Counts what the client has submitted.</param>
-/// <param name="Padding">Bytes that follow.</param>
+/// <summary>A unique command, which the state machine appends to its journal.</summary>
+/// <param name="Client">The id of the submitting client.</param>
+/// <param name="Number">The sequence number within that client.</param>
+/// <param name="Padding">The number of padding bytes after the header.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Note(int Client, int Number, int Padding) : IDatum<Note>
 {
@@ -51,11 +51,11 @@ internal readonly record struct Note(int Client, int Number, int Padding) : IDat
     /// <inheritdoc/>
     public override string ToString() => $"c{Client}#{Number}";
 
-    /// <summary>Depends on the note, so that bytes of another one are noticed.</summary>
+    /// <summary>The padding depends on the note, so that bytes from another note are detected.</summary>
     private byte PaddingAt(int i) => (byte)((i + Number + (31 * Client)) % Period);
 }
 
-/// <summary>The only question: what is in the journal?</summary>
+/// <summary>The only query. It returns a digest of the journal.</summary>
 internal readonly record struct Question : IDatum<Question>
 {
     public static void Encode(Question datum, IBufferWriter<byte> writer) => writer.Write<byte>([1]);
@@ -67,9 +67,9 @@ internal readonly record struct Question : IDatum<Question>
     }
 }
 
-/// <summary>The whole journal, as far as it has to be known to tell it from any other.</summary>
-/// <param name="Count">How many notes it has.</param>
-/// <param name="Hash">Of these notes in their order.</param>
+/// <summary>A digest that identifies the contents of a journal.</summary>
+/// <param name="Count">The number of notes.</param>
+/// <param name="Hash">The hash of the notes, in order.</param>
 internal readonly record struct Answer(int Count, ulong Hash) : IDatum<Answer>
 {
     private const int Bytes = sizeof(int) + sizeof(ulong);

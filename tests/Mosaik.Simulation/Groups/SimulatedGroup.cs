@@ -2,7 +2,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Simulation.Groups;
 
-/// <summary>One group of a run: who is in it now, and how many voters it can still afford to lose.</summary>
+/// <summary>One group of a run: its current members, and how many more voters it can afford to lose.</summary>
 internal sealed class SimulatedGroup
 {
     private readonly GroupsWorld _world;
@@ -23,23 +23,23 @@ internal sealed class SimulatedGroup
 
     public GroupLedger Ledger { get; }
 
-    /// <summary>Its members now.</summary>
+    /// <summary>The running members.</summary>
     public IEnumerable<Membership> Members =>
         _world.Nodes.Select(node => MemberOf(node)).OfType<Membership>().Where(static member => member.IsRunning);
 
-    /// <summary>Whether a majority is counted, and all of its voters are there.</summary>
+    /// <summary>Whether the group uses Majority and all its voters are running.</summary>
     private bool HasAllVoters => Plan.IsMajority
         && Members.Count(m => Plan.IsVoter(m.Node.Index) && !m.IsDoomed && m.Handle.When.RosterComplete().IsMet)
             == Plan.Voters;
 
-    /// <summary>What a node is in it; null if it is no member.</summary>
+    /// <summary>Returns a node's membership, or null if it is not a member.</summary>
     public Membership? MemberOf(GroupNode node) => node.MemberOf(this);
 
     public int NextClient() => _clients++;
 
     /// <summary>
-    /// Whether a process may lose its memory now: a majority of the voters has to keep theirs between two replacements.
-    /// Counted as lost if so.
+    /// Returns whether a process may lose its state now, and if so counts it as lost. A majority of the voters must retain their state
+    /// until the lost voters are replaced.
     /// </summary>
     public bool TryLose(GroupNode node)
     {
@@ -55,7 +55,7 @@ internal sealed class SimulatedGroup
         return true;
     }
 
-    /// <summary>Whether it is as it has to be when nothing disturbs it.</summary>
+    /// <summary>Whether all members are online, bonded and authorized, and the voter set is complete.</summary>
     public bool IsAtRest() => IsOnline() && HasAllBonds() && Members.All(
         static m => m.Handle.When.RosterComplete().IsMet && m.Handle.When.Authorized().IsMet);
 
@@ -77,7 +77,7 @@ internal sealed class SimulatedGroup
         return Members.All(m => m.Handle.Bonds.Count == members - 1);
     }
 
-    /// <summary>Whether all members have applied the same.</summary>
+    /// <summary>Whether all members have applied the same log.</summary>
     public bool IsEqual()
     {
         Membership[] members = [.. Members];
@@ -86,7 +86,7 @@ internal sealed class SimulatedGroup
             && m.Handle.Committed == m.Handle.LogPosition.Index);
     }
 
-    /// <summary>At rest: both ends of every pair have the same bond.</summary>
+    /// <summary>Checks that both members of every pair have the same bond. The group must have converged.</summary>
     public void CheckBonds()
     {
         foreach (var member in Members)
@@ -103,7 +103,7 @@ internal sealed class SimulatedGroup
         }
     }
 
-    /// <summary>At rest: everybody knows the same voters, and each whether it is one.</summary>
+    /// <summary>Checks that all members agree on the voters and know their own role. The group must have converged.</summary>
     public void CheckRoster()
     {
         foreach (var member in Members)

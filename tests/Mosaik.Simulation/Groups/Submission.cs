@@ -2,20 +2,20 @@ using Mosaik.Groups;
 
 namespace Mosaik.Simulation.Groups;
 
-/// <summary>One call that submits notes, and what became of it.</summary>
-/// <param name="Member">Where it was made.</param>
-/// <param name="Notes">What it submits; they stay together.</param>
-/// <param name="Order">Its place among the calls of the run.</param>
-/// <param name="IsExecute">Whether it waits until they are committed.</param>
+/// <summary>A call that submits notes, and its outcome.</summary>
+/// <param name="Member">The member on which the call was made.</param>
+/// <param name="Notes">The notes, which get consecutive log indexes.</param>
+/// <param name="Order">The logical time at which the call started.</param>
+/// <param name="IsExecute">Whether the call waits for the commit.</param>
 internal sealed record Submission(Membership Member, Note[] Notes, long Order, bool IsExecute)
 {
-    /// <summary>Whether it is repeated until it is done, behind whatever was called meanwhile.</summary>
+    /// <summary>Whether the call is retried until it succeeds, so that later calls may overtake it.</summary>
     public bool IsRepeated { get; init; }
 
-    /// <summary>Where they are, if that was said.</summary>
+    /// <summary>The log indexes of the notes, if the call succeeded.</summary>
     public LogRange? Assigned { get; set; }
 
-    /// <summary>Why it failed, if it did.</summary>
+    /// <summary>The outcome, if the call failed.</summary>
     public OfflineOutcome? Failure { get; set; }
 
     /// <inheritdoc/>

@@ -7,19 +7,19 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Groups;
 
 /// <summary>
-/// The ticket of a member expires while nothing else is wrong: every member notices by its own clock, and when it has a
-/// new one it is let in at once.
+/// Lets a member's ticket expire in an otherwise healthy group. Every member must detect the expiration by its own clock, and readmit the
+/// member as soon as it has a new ticket.
 /// </summary>
 internal sealed class TicketDrill(GroupsWorld world, SimulationRandom random)
 {
     private const double NoticeSeconds = 0.1;
 
-    /// <summary>Meeting, the delay of the greater id, and a handshake.</summary>
+    /// <summary>Allows for discovery, the dial delay of the member with the greater id, and a handshake.</summary>
     private const double ReturnSeconds = 1.5;
 
     private static readonly TimeSpan Validity = TimeSpan.FromSeconds(1);
 
-    /// <summary>Who was refused comes again after half a minute.</summary>
+    /// <summary>How long to watch for redials. A rejected member retries only after 30 s.</summary>
     private static readonly TimeSpan Wait = TimeSpan.FromSeconds(4);
 
     public async Task RunAsync(SimulatedGroup group)
@@ -28,7 +28,7 @@ internal sealed class TicketDrill(GroupsWorld world, SimulationRandom random)
         var member = members[random.NextBelow(members.Length)];
         Membership[] others = [.. members.Where(m => m != member)];
         var node = member.Node;
-        var discovery = node.Network!.Discovery; // a member's node runs
+        var discovery = node.Network!.Discovery; // a member's node is running
         node.BeginTrouble();
         var end = members.Max(static m => m.Node.Processor.Clock.GetUtcNow()) + Validity;
         discovery.ReplaceTicket(Welcome.IssueUntil(end));
@@ -82,7 +82,7 @@ internal sealed class TicketDrill(GroupsWorld world, SimulationRandom random)
         }
         catch (GroupOfflineException<Note> e) when (e.Reason == OfflineReason.Unauthorized)
         {
-            // As it should be.
+            // Expected.
         }
     }
 }

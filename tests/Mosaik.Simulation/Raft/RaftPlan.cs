@@ -9,13 +9,13 @@ internal enum RaftFaults
     /// <summary>Messages and timers in any order.</summary>
     None,
 
-    /// <summary>Bonds are lost and made again.</summary>
+    /// <summary>Bonds close and reconnect.</summary>
     Churn,
 
-    /// <summary>Also processes that forget everything, and new ones.</summary>
+    /// <summary>In addition, processes restart without their state, and new processes join.</summary>
     Restarts,
 
-    /// <summary>A seed chooses.</summary>
+    /// <summary>The seed selects one of the other values.</summary>
     All,
 }
 
@@ -34,36 +34,34 @@ internal enum RaftStyle
     /// <summary>Every process is replaced, one after the other (Majority); the others keep working.</summary>
     Rolling,
 
-    /// <summary>Every node begins alone, with a history of its own (Available).</summary>
+    /// <summary>Every node bootstraps alone and writes its own log (Available).</summary>
     SeparateBoot,
 
-    /// <summary>An established group meets a newcomer or a member that was away (Available).</summary>
+    /// <summary>An established group connects to a new or previously isolated member (Available).</summary>
     Newcomer,
 
-    /// <summary>Two sides with histories of their own, and a newcomer between them (Available).</summary>
+    /// <summary>Two sides of a partition have different logs, and a joining node connects to both (Available).</summary>
     Sides,
 
     /// <summary>Several voters are lost in several ways at about the same time, and replaced (Majority).</summary>
     Losses,
 
-    /// <summary>
-    /// A member comes back while another is being added for it, and the one that was added leads (Majority).
-    /// </summary>
+    /// <summary>A voter returns while its replacement is being added, and the replacement becomes leader (Majority).</summary>
     Returns,
 
-    /// <summary>Beyond the budget: two groups founded under one key meet (Majority).</summary>
+    /// <summary>Two groups that bootstrapped separately with the same key connect, which exceeds the fault tolerance (Majority).</summary>
     TwoFoundings,
 }
 
-/// <summary>One run, drawn from its seed.</summary>
-/// <param name="Nodes">How many begin.</param>
+/// <summary>The parameters of one run, drawn from its seed.</summary>
+/// <param name="Nodes">The initial number of nodes.</param>
 /// <param name="Voters">The n of Majority(n); 0 = Available.</param>
-/// <param name="Style">How it is driven.</param>
+/// <param name="Style">The kind of schedule.</param>
 /// <param name="Faults">What may go wrong.</param>
 /// <param name="Learners">Majority: processes that never vote.</param>
 /// <param name="Spares">Majority: voters beyond n.</param>
-/// <param name="Plain">Available: how many of those that begin send no extension block.</param>
-/// <param name="Steps">How long it is.</param>
+/// <param name="Plain">Available: the number of initial nodes that send no extension block.</param>
+/// <param name="Steps">The length of the run.</param>
 /// <param name="Limits">Sizes and delays.</param>
 internal sealed record RaftPlan(
     int Nodes, int Voters, RaftStyle Style, RaftFaults Faults, int Learners, int Spares, int Plain, int Steps, RaftLimits Limits)
@@ -73,9 +71,9 @@ internal sealed record RaftPlan(
 
     public bool IsMajority => Voters > 0;
 
-    /// <summary>Draws what the command line leaves open.</summary>
+    /// <summary>Draws the parameters that the command line does not specify.</summary>
     /// <param name="random">The seed's stream for the plan.</param>
-    /// <param name="nodes">How many begin; null = any of 2 to 5.</param>
+    /// <param name="nodes">The initial number of nodes, or null for a random number from 2 to 5.</param>
     /// <param name="voters">The n of Majority(n); 0 = Available; null = either.</param>
     /// <param name="faults">What may go wrong.</param>
     public static RaftPlan Draw(SimulationRandom random, int? nodes, int? voters, RaftFaults faults)
@@ -85,7 +83,7 @@ internal sealed record RaftPlan(
         var chosen = faults == RaftFaults.All
             ? (RaftFaults)random.NextBelow((int)RaftFaults.All) : faults;
 
-        // With two voters there is none to spare.
+        // A group of two voters tolerates no failure.
         var rolls = chosen == RaftFaults.Restarts && majority > 2;
         var loses = chosen == RaftFaults.Restarts && majority > 2;
         RaftStyle[] styles = majority > 0
@@ -104,13 +102,13 @@ internal sealed record RaftPlan(
             spares = Math.Max(1, spares);
         var limits = RaftLimits.Draw(random);
 
-        // Whoever waits for the whole log again and again needs more than one entry at a time; so do those who keep up with
-        // clients and have no room for what comes meanwhile.
+        // Catch-up needs more than one entry per response if the whole log is fetched repeatedly, or if clients keep writing and the
+        // catch-up buffer is tiny.
         if (style == RaftStyle.Rolling || (style == RaftStyle.Time && limits.MaxBufferedBytes < 64))
             limits = limits with { ReplayAnswerBytes = Math.Max(limits.ReplayAnswerBytes, 1024) };
         var plain = majority == 0 && random.NextBelow(5) == 0 ? 1 + random.NextBelow(count) : 0;
 
-        // Two of them may lead one term: only the bytes tell their entries apart.
+        // Two plain members may lead the same term, so only the bytes distinguish their entries.
         if (plain > 1)
             limits = limits with { VerifyEntryBytes = true };
         return new RaftPlan(
@@ -118,16 +116,16 @@ internal sealed record RaftPlan(
     }
 }
 
-/// <summary>Sizes and delays of one run, the same on all nodes: small ones reach their limits.</summary>
+/// <summary>The size limits and delays of one run, equal on all nodes. Small values make the run hit the limits.</summary>
 internal sealed record RaftLimits(
     int ReplayBatchSize, TimeSpan ReplayFetchTimeout, long MaxBufferedBytes, int MaxBatchCommands, int MaxBatchBytes,
     TimeSpan ElectionTimeoutJitter, bool VerifyEntryBytes, TimeSpan VoterReplacementDelay, TimeSpan ForwardTimeout, TimeSpan QueryTimeout,
     long MaxEntryBytes, long ReplayAnswerBytes)
 {
-    /// <summary>How long a member has to be away until everybody who gives up at all has given it up.</summary>
+    /// <summary>How long a voter must be absent to be replaced, or 30 s if replacement is disabled.</summary>
     public TimeSpan Patience => IsReplacing ? VoterReplacementDelay : TimeSpan.FromSeconds(30);
 
-    /// <summary>Whether a member is given up for its absence alone.</summary>
+    /// <summary>Whether absence alone causes a voter to be replaced.</summary>
     public bool IsReplacing => VoterReplacementDelay != Timeout.InfiniteTimeSpan;
 
     public static RaftLimits Draw(SimulationRandom random) => new(

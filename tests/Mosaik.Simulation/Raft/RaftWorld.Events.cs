@@ -37,7 +37,7 @@ internal sealed partial class RaftWorld
             RestartOne(Any(_cluster.Nodes)!);
     }
 
-    // Now and then a leader is cut off with a change of the roster that nobody has committed.
+    // Occasionally isolates a leader that has an uncommitted voter set change.
     private void CutChangeOff()
     {
         if (!_plan.IsMajority || _plan.Faults == RaftFaults.None)
@@ -66,7 +66,7 @@ internal sealed partial class RaftWorld
             _cluster.Deliver(from, to, 1);
     }
 
-    // Several inputs before the node says anything: messages of any peers, and calls.
+    // Batches several inputs (messages and calls) into one turn, before the node sends anything.
     private void TakeTurn(ClusterNode node, IReadOnlyList<(string From, string To)> loaded)
     {
         List<ClusterEvent> events = [];
@@ -83,7 +83,7 @@ internal sealed partial class RaftWorld
             _cluster.Turn(node, [.. events]);
     }
 
-    // Tickets expire and are renewed, a machine's preference changes, bonds are slow for a while.
+    // Expires or renews a node's tickets, changes its leadership preference, or toggles congestion on a bond.
     private void ChangeNode()
     {
         if (_plan.Faults == RaftFaults.None)
@@ -122,7 +122,7 @@ internal sealed partial class RaftWorld
             _cluster.Heartbeat(leader.Name);
     }
 
-    // A clock runs on: requests expire, catch-ups repeat themselves, lost voters are given up.
+    // Advances one clock, so that requests expire, catch-ups retry, and lost voters are replaced.
     private void PassSome()
     {
         var node = Any(_cluster.Nodes)!;
@@ -134,7 +134,7 @@ internal sealed partial class RaftWorld
             PassUnderLead(node);
     }
 
-    // The leader's replacement delay passes while those that are there keep answering.
+    // Lets the leader's replacement delay elapse while its bonded followers keep responding.
     private void PassUnderLead(ClusterNode leader, TimeSpan? time = null, Action? meanwhile = null)
     {
         var left = time ?? _plan.Limits.Patience;
@@ -225,7 +225,7 @@ internal sealed partial class RaftWorld
             PassSome();
     }
 
-    // What an established group has committed survives a newcomer, and a member that was alone and wrote nothing.
+    // An established group's commits must survive a joining node, and the return of an isolated member that wrote nothing.
     private void RunNewcomer()
     {
         foreach (var node in _cluster.Nodes)
@@ -279,8 +279,8 @@ internal sealed partial class RaftWorld
             throw new InvariantViolationException("established", $"entries of the established members are gone; {_cluster}");
     }
 
-    // The leader is started anew and finds nobody before it leads itself, in the term in which the others still wait for it: it is
-    // another process, with less than what they have committed.
+    // The leader restarts and elects itself before it reconnects, in the term in which the others still follow its previous process. The
+    // new process lacks their committed entries.
     private void LeadAgain(List<string> established)
     {
         if (Any(_cluster.Leaders) is not { IsPlain: false } leader || _plan.Plain > 0 || _plan.Nodes < 3)

@@ -3,13 +3,13 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft;
 
-// Majority: voters that are lost together, and what lies beyond the budget.
+// Majority: simultaneous voter failures, and scenarios that exceed the fault tolerance.
 internal sealed partial class RaftWorld
 {
     private const string Second = "m";
 
-    // Members are lost at about the same time, each in a way of its own, while a spare is there: who goes first is ruled. One may
-    // come back while its successor is being added.
+    // Several voters fail in different ways at about the same time while a standby voter is available, which tests the removal order. A
+    // voter may return while its replacement is being added.
     private void RunLosses()
     {
         var lost = _plan.Voters > 3 ? 2 : 1;
@@ -23,13 +23,13 @@ internal sealed partial class RaftWorld
             lost--;
         }
 
-        // A spare that comes back has to answer again before it counts.
+        // A standby voter that reconnects must respond again before it is eligible.
         var spare = _random.NextBelow(3) == 0
             ? Any(_cluster.Nodes.Where(n => n.Settings.IsVoter && !leader.Core.Voters.Contains(n.Member))) : null;
         if (spare is not null)
             _cluster.Unbond(leader.Name, spare.Name);
 
-        // Of those that are lost in the same way at the same time the smallest is removed first.
+        // Among voters that fail in the same way at the same time, the smallest id is removed first.
         int? way = _random.NextBelow(2) == 0 ? _random.NextBelow(4) : null;
         for (; lost > 0; lost--)
         {
@@ -65,7 +65,7 @@ internal sealed partial class RaftWorld
         RunEvents(_random.NextBelow(150));
     }
 
-    // One is almost given up for its absence when the next one goes, whose reason counts more.
+    // Isolates a voter until just before its replacement is due. The next voter then fails for a reason that ranks higher.
     private void LoseSlowly(ClusterNode leader)
     {
         if (Any(_cluster.Nodes.Where(n => n != leader && leader.Core.Voters.Contains(n.Member))) is not { } absent)
@@ -74,7 +74,7 @@ internal sealed partial class RaftWorld
         PassUnderLead(leader, _plan.Limits.Patience - leader.Settings.HeartbeatInterval);
     }
 
-    // Whose successor is gone again has not said good-bye.
+    // Isolates the restarted processes. Their predecessors must not count as having left gracefully.
     private void LoseSuccessors(ClusterNode leader)
     {
         var roster = leader.Core.CurrentVoters;
@@ -102,7 +102,7 @@ internal sealed partial class RaftWorld
         Faults.Count(FaultKind.Partition);
     }
 
-    // The founder is elected, its entry reaches a learner at most, and its successor asks the same voters in the same
+    // The bootstrap leader restarts after its first entry has reached at most a learner. The new process asks the same voters in the same
     // term.
     private void LoseFounder()
     {
@@ -127,8 +127,8 @@ internal sealed partial class RaftWorld
         _cluster.Mesh();
     }
 
-    // Nobody hears of the founding for some heartbeats, and as soon as all have, one is lost: what was committed at those
-    // heartbeats is nothing, and whoever has nothing is not caught up for that. False when the founder may not campaign yet.
+    // Delays the bootstrap entry for several heartbeats, then restarts a voter. Nothing was committed at those heartbeats, but an empty log
+    // must not count as caught up. Returns false if the chosen node may not campaign yet.
     private bool FoundSlowly()
     {
         var founder = Any(_cluster.Nodes.Where(n => n.Settings.IsVoter))!;
@@ -148,8 +148,8 @@ internal sealed partial class RaftWorld
         return _cluster.Leaders.Any();
     }
 
-    // All n voters without memory found the group anew; when its two halves of history meet, what is committed in one
-    // of them stays untouched: its processes end.
+    // A second set of n empty voters bootstraps the same group. When both sets connect, the losing processes must terminate instead of
+    // changing their committed entries.
     private void RunTwoFoundings()
     {
         string[] second = [.. Enumerable.Range(0, _plan.Voters).Select(i => $"{Second}{i}")];
@@ -157,7 +157,7 @@ internal sealed partial class RaftWorld
             _cluster.Start(name, Configure, clock: AnyClock());
         _cluster.Mesh(second);
 
-        // In a later term: entries of one index and term are one entry, as far as anybody can tell.
+        // Use a later term, because entries with the same index and term are assumed to be identical.
         var founder = _cluster[second[_random.NextBelow(second.Length)]];
         var first = _cluster.Nodes.Max(n => n.Core.Term);
         while (founder.Core.Term <= first)
@@ -183,7 +183,7 @@ internal sealed partial class RaftWorld
         return (leaders.Length == 1 && _cluster.Nodes.All(n => n.Core.Online)) || !_cluster.Nodes.Any(CanBeElected);
     }
 
-    // Whether of the processes that are left enough are of the node's roster.
+    // Whether a quorum of the node's voter set is still running.
     private bool CanBeElected(ClusterNode node)
     {
         var roster = node.Core.CurrentVoters;

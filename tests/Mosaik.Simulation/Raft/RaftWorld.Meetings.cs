@@ -3,11 +3,11 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft;
 
-// Available: histories that were made apart meet.
+// Available: merging logs that were written on different sides of a partition.
 internal sealed partial class RaftWorld
 {
-    // Every node may have led itself before it meets the others. Their clients may begin with the same commands: equal
-    // bytes, at equal places, of another founding.
+    // Each node may bootstrap alone before it connects. Clients may submit the same first commands, which produces identical entries at
+    // identical positions in different lineages.
     private void BootApart()
     {
         var isSame = _random.NextBelow(3) == 0;
@@ -37,14 +37,14 @@ internal sealed partial class RaftWorld
         }
     }
 
-    // Who has lost its tickets neither campaigns nor refuses: it takes over the founding of another leader, also from the first entry
-    // on, and what is left of its own must not pass for the other's.
+    // A node without valid tickets neither campaigns nor rejects a leader. It adopts another leader's lineage, possibly from the first
+    // entry, and must not attribute its remaining entries to that lineage.
     private void MeetWithoutTickets()
     {
         ClusterNode[] alone = [.. _cluster.Nodes.Where(n => n.Core.Term.IsZero || n.IsLeader)];
         if (alone.Length < 2)
             return;
-        var leader = Any(alone)!;   // there are two
+        var leader = Any(alone)!;   // there are at least two
         var other = Any(alone.Where(n => n != leader))!;
         foreach (var node in (ClusterNode[])[leader, other])
         {
@@ -72,8 +72,8 @@ internal sealed partial class RaftWorld
     private string SameOrOwn(ClusterNode node) => _random.NextBelow(2) == 0 && node.Log.Last.Index.Value < 2 && node.Core.Term == Term.One
         ? $"same{node.Log.Last.Index.Value}" : NextCommands(1)[0];
 
-    // Two leaders with histories of their own behind a common beginning; who comes new follows one of them and has bonds with
-    // followers of the other, who are online and serve what they have committed.
+    // Two leaders have logs that diverge after a common prefix. A joining node follows one leader, but is also bonded to the other leader's
+    // followers, which are online and serve their committed entries.
     private void RunSides()
     {
         foreach (var node in _cluster.Nodes)
@@ -110,7 +110,7 @@ internal sealed partial class RaftWorld
         RunEvents(_random.NextBelow(100));
     }
 
-    // What it writes from here on is of a later term than what the others have.
+    // Repeats elections until the node's term is higher than that of every other node.
     private void Outrank(ClusterNode one)
     {
         while (_cluster.Nodes.Any(n => n != one && n.Core.Term >= one.Core.Term))
@@ -121,7 +121,7 @@ internal sealed partial class RaftWorld
         }
     }
 
-    // The first commands may be those that others write elsewhere.
+    // Writes commands, the first of which may be identical to commands written on the other side.
     private void Write(ClusterNode leader, int commands, string? same = null)
     {
         var shared = same is null ? 0 : _random.NextBelow(commands + 1);

@@ -3,12 +3,12 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft;
 
-// What only plain members do to each other.
+// A scenario that only plain (Rust-compatible) members can cause.
 internal sealed partial class RaftWorld
 {
     /// <summary>
-    /// Two plain members lead the same term, each on a side of its own and with as many entries: their positions are equal, and
-    /// what stands there is not.
+    /// Makes two plain members lead the same term on different sides of a partition, and write the same number of entries. Their log
+    /// positions are then equal, but their entries differ.
     /// </summary>
     private void ShareTerm()
     {
@@ -26,7 +26,7 @@ internal sealed partial class RaftWorld
         var count = 1 + _extra.NextBelow(3);
         foreach (var leader in leaders)
         {
-            // Whoever leads does so no more.
+            // Revoking the tickets makes a current leader step down.
             _cluster.Authorize(leader.Name, false);
             _cluster.Authorize(leader.Name, true);
             _cluster.TimeOut(leader.Name);

@@ -5,7 +5,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft;
 
-// What no run of honest members reaches is asked of a process that is made for it, and of nobody else.
+// Cases that correct members never cause, tested on a separate process outside the cluster.
 internal sealed partial class RaftWorld
 {
     private const int MostReadsOfOne = 4096;
@@ -30,7 +30,7 @@ internal sealed partial class RaftWorld
         return node;
     }
 
-    // The founding entry is the first of all, or none: also where no other roster contradicts it.
+    // A bootstrap entry is valid only at index 1, even if the log has no other voter set.
     private void RefuseLateFounding()
     {
         var leader = _cluster.Nodes.First();
@@ -43,7 +43,7 @@ internal sealed partial class RaftWorld
             throw new InvariantViolationException("REFUSE", $"a founding entry in the middle of a log is taken; {node}");
     }
 
-    // One member may ask as much as it likes; what waits for a round is bounded.
+    // The number of pending reads per member is bounded, however many the member sends.
     private void FloodWithReads()
     {
         var asker = _cluster.Nodes.First();

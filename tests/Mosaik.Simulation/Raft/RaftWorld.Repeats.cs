@@ -6,14 +6,13 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft;
 
-// Leaders that repeat themselves. This project's never do, and nothing in the protocol forbids it.
+// Leaders that resend entries. This implementation never does, but the protocol allows it.
 internal sealed partial class RaftWorld
 {
     private const int MostRepeated = 6;
 
-    // A leader says a part of its log again, and what it has committed since. All of it is true, so its follower has to
-    // take it as the rules say: skip what it holds, keep what lies behind, acknowledge and commit what it was shown and
-    // no more.
+    // A leader resends part of its log with its current committed index. The follower must skip the entries that it has, keep later
+    // entries, and acknowledge and commit only up to the end of the message.
     private void RepeatOne()
     {
         if (_random.NextBelow(3) == 0)
@@ -45,7 +44,7 @@ internal sealed partial class RaftWorld
         Say(leader, follower, new LogCursor(leader.Log.TermAt(at)!.Value, at), entries);   // in its log
     }
 
-    // Somebody asks for more than anybody serves at once, and does not need it.
+    // Injects an unneeded fetch request for more entries than one response may hold.
     private void AskForAll()
     {
         const int All = 5000;
@@ -58,8 +57,8 @@ internal sealed partial class RaftWorld
         frame.Release();
     }
 
-    // The commands of one call do not fit through its bonds together: its followers have the first of them, and say so,
-    // before they have the rest. A call is done with its last command.
+    // Splits the commands of one call, so that followers acknowledge the first part before they receive the rest. The call must complete
+    // only with its last command.
     private void SayByHalves()
     {
         if (Any(_cluster.Leaders) is not { } leader)
@@ -91,7 +90,7 @@ internal sealed partial class RaftWorld
         }
     }
 
-    // Those whose logs go on, with something else, hear that it is committed before they hear what it is.
+    // Followers with a longer, conflicting log receive the new committed index before the entries that it covers.
     private void CommitWithout(ClusterNode leader, ClusterNode[] longer, LogCursor before)
     {
         foreach (var other in _cluster.Nodes.Where(n => _cluster.AreBonded(n, leader)).Except(longer).ToArray())
@@ -122,7 +121,7 @@ internal sealed partial class RaftWorld
         && node.Core.Leader == leader.Peer && node.Core.Term == leader.Core.Term && node.Core.Role == RaftRole.Follower
         && (_plan.IsMajority || SharesEntries(node.Core, leader));
 
-    // Whoever does not know that its entries are the leader's takes more of what it hears than is said here.
+    // A follower that has not confirmed the leader's lineage would infer too much from a partial resend.
     private bool SharesEntries(ISyncHost node, ClusterNode leader) =>
         (_plan.Plain == 0 && leader.Log.TermAt(LogIndex.One) > Term.One)
         || (node.Bonds.Find(leader.Peer) is { } bond && node.AgreesOnBootstrap(bond, leader.Core.BootstrapLineage));

@@ -5,8 +5,8 @@ namespace Mosaik.Simulation.Raft;
 // Majority: a leader that removes itself.
 internal sealed partial class RaftWorld
 {
-    // One is away for too long and another is added for it. Before that is settled it is back, and the lead goes to the one that
-    // was added: as soon as all are there it has to remove itself, and does not count from then on.
+    // A voter is absent for too long, and a replacement is added. The voter returns before the change commits, and the replacement becomes
+    // leader. Once all voters are present, that leader must remove itself and stop counting toward the quorum.
     private void RunReturns()
     {
         Write(_cluster.Converge(), 1 + _random.NextBelow(3));
@@ -44,8 +44,8 @@ internal sealed partial class RaftWorld
             LetSuccessorLead(leader, others[_extra.NextBelow(others.Length)]);
     }
 
-    // The lead goes to a successor after it was added and before its predecessor is removed, which it has to do then. A
-    // roster of n + 1 needs all that live: who has led is among them, and leads no more.
+    // A restarted voter becomes leader after it was added but before its previous incarnation is removed, so it must do the removal. The
+    // set of n + 1 voters needs every running voter, so the old leader steps down but stays connected.
     private void LetSuccessorLead(ClusterNode leader, ClusterNode lost)
     {
         if (!IsSucceeded(leader, lost))
@@ -60,7 +60,7 @@ internal sealed partial class RaftWorld
         _cluster.DeliverAll();
     }
 
-    // Its successor is added for it, and nobody has told the leader yet that this is committed.
+    // Restarts a voter. Returns whether the leader has proposed a voter addition that is not yet committed.
     private bool IsSucceeded(ClusterNode leader, ClusterNode lost)
     {
         Oracle.Forget(lost);
@@ -77,7 +77,7 @@ internal sealed partial class RaftWorld
         return leader.IsLeader && leader.Core.CurrentVoters.Count > leader.Core.Voters.Count;
     }
 
-    // Everybody gets the change from the leader; who was added asks for the lead before the leader hears that they have it.
+    // Replicates the change to all members. The added voter then campaigns before the leader receives their acknowledgements.
     private void HandOver(ClusterNode leader, ClusterNode away)
     {
         var added = leader.Core.CurrentVoters.First(m => !leader.Core.Voters.Contains(m));
@@ -101,7 +101,7 @@ internal sealed partial class RaftWorld
     private static bool IsRemoved(ClusterNode node) => node.IsLeader && node.Core.CurrentVoters.Count > 0
         && !node.Core.CurrentVoters.Contains(node.Member);
 
-    // Some of the others answer, one after the other: fewer than a quorum confirm nothing, commit nothing and keep no lead.
+    // Only some members respond to the removed leader. Without a quorum it must not confirm reads, commit, or stay leader.
     private void LeadRemoved(ClusterNode leader)
     {
         ClusterNode[] others = [.. _cluster.Nodes.Where(n => n != leader && _cluster.AreBonded(n, leader))];

@@ -9,13 +9,13 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft;
 
-// What no honest member says. It is refused, by closing the bond, and nothing of it is taken.
+// Invalid messages. The receiver must close the bond and leave its state unchanged.
 internal sealed partial class RaftWorld
 {
     private const ulong TooLarge = 1UL << 62;
 
-    // Of a leader that is followed: a roster that may stand in a log, and not behind the one in force; and the places of a call that
-    // has another number of commands.
+    // The current leader sends a well-formed voter set that cannot follow the current one, or an acknowledgement with the wrong number of
+    // commands.
     private void RefuseLeader()
     {
         if (Any(_cluster.Leaders) is not { } leader || Any(_cluster.Nodes.Where(n => IsFollowing(n, leader) && n.Core.Online)) is not { } node)
@@ -41,7 +41,7 @@ internal sealed partial class RaftWorld
         Faults.Count(FaultKind.Malformed);
     }
 
-    // Only its leader can tell a node where its call is; from others it is nothing, and no fault.
+    // An acknowledgement from a member other than the leader is ignored, and is not a protocol violation.
     private void IgnoreAnswer(ClusterNode node, ClusterNode leader, byte[] answer)
     {
         if (_cluster.Nodes.FirstOrDefault(n => n != node && n != leader && _cluster.AreBonded(n, node)) is not { } other)
@@ -53,7 +53,7 @@ internal sealed partial class RaftWorld
             throw new InvariantViolationException("REFUSE", $"{node.Name} believes {other.Name}, which is not its leader; {node}");
     }
 
-    // Each may stand in a log, behind another roster.
+    // Returns a configuration entry that would be valid only after a different voter set.
     private byte[] AnyOtherRoster(ClusterNode node)
     {
         var all = Strangers(node);
@@ -84,7 +84,7 @@ internal sealed partial class RaftWorld
         var node = Any(_cluster.Nodes)!;
         if (Any(_cluster.Nodes.Where(n => n != node && _cluster.AreBonded(n, node))) is not { } from)
             return;
-        // What became due by the time alone is done before.
+        // First process everything that has become due through time alone.
         _cluster.Step(node, "looks up", static _ => { });
         if (!_cluster.AreBonded(from, node))
             return;
@@ -98,7 +98,7 @@ internal sealed partial class RaftWorld
         if (!isClosed || !isSilent || StateOf(node) != before)
             throw new InvariantViolationException("REFUSE", $"{node.Name} takes {what} from {from.Name}; it was {before}, it is {StateOf(node)}");
 
-        // The bond may stay: that it was honest so far is what the rest of the run is about.
+        // Discard the close, because the rest of the run treats the sender as a correct member.
         effects.Clear();
         Faults.Count(FaultKind.Malformed);
     }
@@ -158,7 +158,7 @@ internal sealed partial class RaftWorld
     private static byte[] ServedWrong(Term term) => Bytes(ReplayMessage.FetchResponseFrame(
         LogRange.Of(1, 1), [new LogEntry(term, new byte[] { 9, 1 })], lineage: null));
 
-    // Each breaks one rule of the form: how many, in which order, whether with the one that is named.
+    // Each variant breaks one format rule: the member count, the order, or whether the set contains the entry's subject.
     private byte[] AnyWrongRoster(ClusterNode node)
     {
         var n = _plan.Voters;

@@ -4,7 +4,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft;
 
-// Runs in which time passes everywhere, and their healed end.
+// Runs in which all clocks advance together, and the final phase in which all faults heal.
 internal sealed partial class RaftWorld
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(25);
@@ -31,7 +31,7 @@ internal sealed partial class RaftWorld
         }
     }
 
-    // Who was asked for entries falls silent, or is gone; the leader, which has the rest, is slow.
+    // Silences or disconnects a peer that a catch-up is fetching from, and slows the link from the leader.
     private void HinderCatchUps()
     {
         foreach (var node in _cluster.Nodes.Where(n => n.Core.IsCatchingUp).ToArray())
@@ -139,7 +139,7 @@ internal sealed partial class RaftWorld
         _cluster.Mesh();
     }
 
-    // Every process is replaced; the next one when the roster is complete.
+    // Restarts every voter in turn, waiting for a complete voter set each time.
     private void RunRolling()
     {
         string[] names = [.. _cluster.Nodes.Where(n => n.Settings.IsVoter).Select(n => n.Name)];
@@ -152,7 +152,7 @@ internal sealed partial class RaftWorld
             Faults.Count(FaultKind.Restart);
             byte? identity = _random.NextBelow(2) == 0 ? ++_identities : null;
 
-            // Where absence is no reason, only a good-bye or a successor of the same name is one.
+            // If absent voters are not replaced, the process must leave gracefully or restart with the same peer id.
             var departs = _random.NextBelow(2) == 0 || (identity is not null && !_plan.Limits.IsReplacing);
             var settings = old.Settings;
             _cluster.Crash(name, departs);
@@ -179,8 +179,8 @@ internal sealed partial class RaftWorld
         return false;
     }
 
-    // All bonds are made again, no faults any more: within a bounded time one leader, equal logs and states, everybody online,
-    // commands commit, and no call is left open.
+    // Recreates all bonds and stops the faults. Within a bounded time, all nodes must be online under one leader with equal logs and
+    // states, new commands must commit, and all calls must complete.
     private void Heal()
     {
         foreach (var name in _cluster.Nodes.Select(n => n.Name).ToArray())
@@ -189,7 +189,7 @@ internal sealed partial class RaftWorld
         _speed.Clear();
         _slow.Clear();
 
-        // Who cannot be rebuilt stays as it is until somebody starts it anew.
+        // A diverged node whose state machine cannot be rebuilt needs a restart.
         foreach (var lost in _cluster.Nodes.Where(n => n.Core.State == RaftState.Diverged).ToArray())
             RestartOne(lost);
         foreach (var node in _cluster.Nodes.ToArray())
@@ -198,7 +198,7 @@ internal sealed partial class RaftWorld
             _cluster.Authorize(node.Name, isAuthorized: true);
         }
 
-        // Somebody has to lead.
+        // At least one node must be able to lead.
         if (_cluster.Nodes.All(static n => n.Machine.Preference.IsObserver))
             _cluster.Nodes.First().Machine.Preference = LeadershipPreference.Normal;
         _cluster.Mesh();
@@ -248,7 +248,7 @@ internal sealed partial class RaftWorld
             throw new InvariantViolationException("progress", $"c{last} does not reach everybody; {_cluster}");
     }
 
-    // More voters than may run: the leader says so, and has nothing to do with them.
+    // Adds more voters than allowed. The leader must report them and otherwise ignore them.
     private void Crowd(ClusterNode leader)
     {
         for (var i = _cluster.Nodes.Count(n => n.Settings.IsVoter); i <= _plan.Voters + (_plan.Voters / 2); i++)
@@ -256,7 +256,7 @@ internal sealed partial class RaftWorld
         PassUnderLead(leader, TimeSpan.FromSeconds(40));
     }
 
-    // A group that has nothing to do only heartbeats.
+    // An idle group sends only heartbeats.
     private void CheckQuiet()
     {
         const int Ticks = 80;
@@ -271,7 +271,7 @@ internal sealed partial class RaftWorld
             throw new InvariantViolationException("QUIET", $"{_cluster.Delivered - before} messages in 2 s of nothing, {most} are enough; {_cluster}");
     }
 
-    // With surplus voters around nobody founds; that is not a fault of the group.
+    // By design, a group does not bootstrap while surplus voters are connected.
     private bool TooManyToFound() => _cluster.Nodes.Count(n => n.Settings.IsVoter) != _plan.Voters;
 
     private bool IsConverged()
@@ -281,13 +281,13 @@ internal sealed partial class RaftWorld
         var leader = _cluster.Leaders.Single();
         var isComplete = !_plan.IsMajority || IsConfigCommitted(leader);
 
-        // In Available what a follower has beyond the leader's log stays until the next command takes its place.
+        // In Available, a follower's entries beyond the leader's log remain until the next command overwrites them.
         return isComplete && _cluster.Nodes.All(n => n.Core.Online && n.Core.Leader == leader.Peer
             && (!_plan.IsMajority || (n.Core.LogPosition == leader.Core.LogPosition && n.Core.Committed == leader.Core.Committed)));
     }
 
-    // Nothing is left to replace. Where absence is no reason, a member that is gone without a word stays, and with it
-    // whoever was added: nobody knows that it will not come back.
+    // Whether no voter change is outstanding. If absent voters are not replaced, a crashed voter stays in the set along with any added
+    // voter, because it might return.
     private bool IsConfigCommitted(ClusterNode leader)
     {
         var roster = leader.Core.CurrentVoters;

@@ -9,13 +9,13 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Raft;
 
-/// <summary>One run: a cluster, its faults, its clients, and at the end a healed network in which everything has to come right.</summary>
+/// <summary>One run of a Raft cluster with faults and clients. At the end, the network heals and the cluster must converge.</summary>
 internal sealed partial class RaftWorld
 {
     private readonly RunOptions _options;
     private readonly SimulationRandom _random;
 
-    // For what was added to the schedule later: seeds keep most of what they show.
+    // A separate random stream for scenarios that were added later, so that existing seeds keep most of their schedule.
     private readonly SimulationRandom _extra;
     private readonly RaftCluster _cluster;
     private readonly RaftPlan _plan;
@@ -140,10 +140,10 @@ internal sealed partial class RaftWorld
             Join($"s{i}");
     }
 
-    // Spares and restarts only count once the founding entry is everywhere.
+    // Standby voters and restarts are valid only after the bootstrap entry has reached every voter.
     private void Found()
     {
-        // Who rolls waits for a roster that is complete; what is lost here without a successor may never be replaced.
+        // Skip this before a rolling restart, which waits for a complete voter set: a voter lost here may never be replaced.
         var isFounded = _plan.Faults == RaftFaults.Restarts && _plan.Style != RaftStyle.Rolling && _random.NextBelow(6) == 0
             && FoundSlowly();
         if (!isFounded && (_random.NextBelow(3) > 0 || _plan.Faults == RaftFaults.Restarts))
@@ -196,7 +196,7 @@ internal sealed partial class RaftWorld
 
     private string[] NextCommands(int count) => [.. Enumerable.Range(0, count).Select(_ => $"c{++_commands}")];
 
-    // In Majority only while of every roster in force anywhere a quorum keeps its memory.
+    // In Majority, a node may fail only if a quorum of every node's current voter set retains its state.
     private bool MayLose(ClusterNode lost)
     {
         if (!_plan.IsMajority)
@@ -214,7 +214,8 @@ internal sealed partial class RaftWorld
         return true;
     }
 
-    // What may be heard in one turn with the bond of the successor; entries could make a candidate in the middle of it.
+    // Returns a last message that may arrive in the same turn as the restarted process's bond. An AppendEntries that could start an
+    // election in mid-turn is delivered separately.
     private ClusterEvent? LastWord(ClusterNode node, string other)
     {
         if (_cluster.Arriving(node.Name, other) is not { } word)
@@ -226,7 +227,7 @@ internal sealed partial class RaftWorld
         return null;
     }
 
-    // What it says last may be a call, whose place in the log is none of its successor's business.
+    // Forwards a call just before the restart. Its acknowledgement must not reach the new process.
     private void CallAtLast(ClusterNode node)
     {
         if (_cluster.Leaders.FirstOrDefault(l => l.Peer == node.Core.Leader && l != node && _cluster.AreBonded(l, node)) is not { } leader)
@@ -245,10 +246,10 @@ internal sealed partial class RaftWorld
         string[] bonded = [.. _cluster.Nodes.Where(o => o != node && _cluster.AreBonded(node, o)).Select(o => o.Name)];
         Oracle.Forget(node);
 
-        // What two plain processes of one name found cannot be told apart: they send no incarnation.
+        // Plain members send no incarnation, so two bootstraps under the same peer id would be indistinguishable.
         byte? identity = _random.NextBelow(3) == 0 || node.IsPlain ? ++_identities : null;
 
-        // Its peers may learn of it by the bond with its successor, and its store may still have what it wrote.
+        // Peers may notice the restart only through the new bond, and the log store may still hold the old entries.
         var isSilent = identity is null && _random.NextBelow(3) == 0;
         var last = isSilent ? bonded.ToDictionary(o => o, o => LastWord(node, o)) : [];
         var next = _cluster.Restart(

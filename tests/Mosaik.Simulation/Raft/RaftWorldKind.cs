@@ -4,7 +4,7 @@ using Mosaik.Simulation.Raft.Cluster;
 namespace Mosaik.Simulation.Raft;
 
 /// <summary>
-/// The world <c>raft</c>: consensus cores under every order of events; with a setting, as in
+/// The simulation <c>raft</c>: consensus cores under arbitrary event orders. The name may include settings, as in
 /// <c>raft/5/majority:5/all</c>.
 /// </summary>
 internal sealed class RaftWorldKind(int? nodes, int? voters, RaftFaults faults) : IWorld
@@ -15,7 +15,7 @@ internal sealed class RaftWorldKind(int? nodes, int? voters, RaftFaults faults) 
     private const int RecentChanges = 30;
     private const int RecentLines = 40;
 
-    /// <summary>Any number of nodes, either profile, any faults.</summary>
+    /// <summary>Any number of nodes, either safety mode, and any faults.</summary>
     public static RaftWorldKind Any { get; } = new(null, null, RaftFaults.All);
 
     public string Name => nodes is { } count ? string.Create(CultureInfo.InvariantCulture,
@@ -25,7 +25,7 @@ internal sealed class RaftWorldKind(int? nodes, int? voters, RaftFaults faults) 
 
     public string Summary => "consensus cores, 2-5 of them or raft/N/available|majority:n/none|churn|restarts|all";
 
-    /// <summary>The world of a name, if it is one of these.</summary>
+    /// <summary>Returns the simulation with this name, or null if the name does not match.</summary>
     public static RaftWorldKind? Find(string name)
     {
         var parts = name.Split('/');
@@ -37,7 +37,7 @@ internal sealed class RaftWorldKind(int? nodes, int? voters, RaftFaults faults) 
         };
     }
 
-    /// <summary>The world of these settings; null when one of them is none.</summary>
+    /// <summary>Returns the simulation with these settings, or null if a setting is invalid.</summary>
     public static RaftWorldKind? Find(string nodes, string safety, string faults)
     {
         if (!int.TryParse(nodes, NumberStyles.None, CultureInfo.InvariantCulture, out var count) || count is < 1 or > 15)

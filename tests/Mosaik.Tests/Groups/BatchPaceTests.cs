@@ -7,7 +7,7 @@ using CounterGroup = Mosaik.Groups.Group<Mosaik.Tests.Groups.CounterCommand, Mos
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>Commands of many callers travel together, and none of them waits for long.</summary>
+/// <summary>Commands of concurrent callers are batched, with a bounded delay.</summary>
 public sealed class BatchPaceTests : IDisposable
 {
     private readonly GroupWorld _world = new();
@@ -53,7 +53,7 @@ public sealed class BatchPaceTests : IDisposable
         foreach (var commands in new[] { 2, 2, 1 })
             queue.Add(new Call(commands));
         queue.Take(taken, 10, isHeld: false);
-        Assert.Equal(2, Assert.Single(taken).CommandCount); // and the third does not pass the second
+        Assert.Equal(2, Assert.Single(taken).CommandCount); // the third call does not overtake the second
         Assert.False(queue.HasWork(isHeld: false));
         queue.ReleaseCapacity(2, 0);
         queue.Take(taken, 10, isHeld: false);
@@ -99,7 +99,7 @@ public sealed class BatchPaceTests : IDisposable
         _world.Transports.Links.Heal();
         await _world.WithinAsync(new ValueTask(Task.WhenAll(fed)), 5);
 
-        // Through a member that forwards what it is given.
+        // Repeat on a follower, which forwards the commands.
         await _world.WithinAsync(new ValueTask(Task.WhenAll(Feed(groups[1], 10))), 5);
         await _world.WithinAsync(groups[1].When.Committed().Reaches(new LogIndex(20)).WaitAsync(), 5);
     });

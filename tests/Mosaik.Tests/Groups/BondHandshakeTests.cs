@@ -130,7 +130,7 @@ public sealed class BondHandshakeTests
         var plain = bytes.Length - Vectors["extension/ext-available"].Expected.Length;
         for (var length = 0; length < bytes.Length; length++)
         {
-            // Up to four bytes of the block are a foreign tail.
+            // Up to four bytes of the block are ignored as unknown trailing data.
             var isReadable = length >= plain && length <= plain + 4;
             Assert.Equal(isReadable, BondHandshake.TryReadStart(bytes.AsMemory(0, length), out _));
         }

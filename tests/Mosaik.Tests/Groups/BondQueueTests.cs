@@ -6,7 +6,7 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>What waits to be written on a slow bond.</summary>
+/// <summary>The send queue of a slow bond.</summary>
 public sealed class BondQueueTests
 {
     private const int MiB = 1024 * 1024;
@@ -21,7 +21,7 @@ public sealed class BondQueueTests
         Assert.Equal(BondQueue.Result.Queued, queue.Add(FrameOf(100), FrameKind.Heartbeat));
         Assert.Equal(BondQueue.Result.Queued, queue.Add(FrameOf(100), FrameKind.Message));
 
-        // Room again when it was written.
+        // Capacity is freed once a frame has been written.
         Assert.Equal([4 * MiB], Take(queue, 1));
         Assert.Equal(BondQueue.Result.Skipped, queue.Add(frame, FrameKind.Entries));
         Assert.Equal([4 * MiB], Take(queue, 1));
@@ -70,7 +70,7 @@ public sealed class BondQueueTests
         Assert.Equal(BondQueue.Result.Closed, queue.Add(BondMessage.PingFrame, FrameKind.Message));
     }
 
-    /// <summary>The lengths of the frames that one write takes.</summary>
+    /// <summary>Dequeues the batch for one write and returns its frame lengths.</summary>
     private static int[] Take(BondQueue queue, int most)
     {
         var batch = new FrameBatch();

@@ -6,7 +6,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>Who dials whom when, and which of two connections is kept.</summary>
+/// <summary>When each member dials, and which of two simultaneous connections is kept.</summary>
 public sealed class BondTableCoreTests
 {
     private static readonly PeerId Small = PeerIdOf(1);
@@ -98,7 +98,7 @@ public sealed class BondTableCoreTests
         var now = Start + TimeSpan.FromMinutes(1);
         Assert.True(table.OnDialCompleted(Large, Dial(table).Dial, 7, null, now));
         Assert.Null(table.NextDeadline);
-        table.OnBondLost(Large, 6, now); // an older one
+        table.OnBondLost(Large, 6, now); // an older bond
         Assert.Equal(DialPhase.Bonded, table.PhaseOf(Large));
         now += TimeSpan.FromSeconds(10);
         table.OnBondLost(Large, 7, now);
@@ -190,8 +190,8 @@ public sealed class BondTableCoreTests
     }
 
     /// <summary>
-    /// Against a peer that keeps, like Rust, what finished first at its own end, and never dials again: both connections can
-    /// be lost when both dial at once, and our retry repairs that.
+    /// Like Rust mosaik, the peer keeps the connection that completes first on its side and never redials. Simultaneous dials can then lose
+    /// both connections, and the local retry must recover.
     /// </summary>
     [Fact]
     public void A_peer_that_keeps_what_finished_first_ends_with_one_bond_too()
@@ -221,7 +221,7 @@ public sealed class BondTableCoreTests
     private static Incarnation IncarnationOf(byte value) =>
         Incarnation.FromRaw(Enumerable.Repeat(value, Incarnation.Length).ToArray());
 
-    /// <summary>A model of two nodes and their connections, without any clock but the seed's order.</summary>
+    /// <summary>A model of two nodes and their connections, in which the seed decides the order of events.</summary>
     private sealed class TwoTables
     {
         private readonly SimulationRandom _random;

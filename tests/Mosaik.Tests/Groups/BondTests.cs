@@ -7,7 +7,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>Handshakes and bonds of whole nodes, against each other and against a peer that speaks byte by byte.</summary>
+/// <summary>Handshakes and bonds of full nodes, with each other and with a peer that sends raw bytes.</summary>
 public sealed class BondTests : IDisposable
 {
     private readonly GroupWorld _world = new();
@@ -29,7 +29,7 @@ public sealed class BondTests : IDisposable
         Assert.Equal(
             CloseCode.InvalidProof, await raw.RefusedAsync(node, c => raw.Start(c, group.Id, key: GroupKey.FromSecret("wrong"))));
 
-        // Silence.
+        // The peer connects but sends no handshake.
         var start = _world.Now;
         var (connection, _) = await raw.OpenAsync(node);
         Assert.Equal(CloseCode.Timeout, (await connection.WaitClosedAsync()).RemoteCode);
@@ -88,7 +88,7 @@ public sealed class BondTests : IDisposable
         var group = node.Groups.Join(GroupWorld.Key);
         await raw.IntroduceAsync(node);
         var (connection, stream) = await raw.OpenAsync(node);
-        await _world.DelayAsync(0.5); // the caller has been looked up
+        await _world.DelayAsync(0.5); // until the acceptor has looked up the peer entry
         await raw.IntroduceAsync(node, "another group");
         await stream.WriteAsync(RawPeer.Frame(raw.Start(connection, group.Id)));
         await _world.WithinAsync(group.Bonds.WhenAny(b => b.Count == 1).WaitAsync(), 1);

@@ -2,7 +2,7 @@ using Mosaik.Tests.Groups.Book;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>The machine of docs/groups.md, run as it is printed.</summary>
+/// <summary>Runs the example state machine of docs/groups.md.</summary>
 public sealed class BookCounterTests
 {
     [Fact]

@@ -98,7 +98,7 @@ public sealed class ChangedCommandTests : IDisposable
         var call = groups[leader].ExecuteOnceAsync(new NewCommand.Clear()).AsTask();
         await World.DelayAsync(30);
 
-        // The others have gone on without the entry. When the network heals, only one of them is left, and it has been rolled back.
+        // The others have continued without the entry. After the network heals, only one of them returns, running the old release.
         foreach (var host in others)
             await _stored.StopAsync(host);
         World.Transports.Links.Heal();

@@ -8,7 +8,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>Commands of a call share memory, and each is what it was.</summary>
+/// <summary>The commands of a call are encoded into shared memory without changing their bytes.</summary>
 public sealed class CommandEncoderTests
 {
     private static readonly RawCodec Codec = new();

@@ -4,7 +4,7 @@ using PolyType;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>What the counter is told.</summary>
+/// <summary>A command of the <see cref="Counter"/> state machine.</summary>
 [GenerateShape]
 [DerivedTypeShape(typeof(Increment), Tag = 0)]
 [DerivedTypeShape(typeof(Decrement), Tag = 1)]

@@ -97,7 +97,7 @@ public sealed class GracefulStopTests
         return new Member(node, GroupWorld.Join(node));
     }
 
-    /// <summary>The leader comes first, then the other voters. The group has been idle long enough to rest.</summary>
+    /// <summary>Returns the leader first, then the other voters. The group has been idle long enough to become quiescent.</summary>
     private static async Task<List<Member>> StartAsync(SimulatedWorld world, int count, int voters, Load? load)
     {
         List<Member> members = [];

@@ -5,7 +5,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>What people stumble over when they use a group for the first time.</summary>
+/// <summary>Common pitfalls for new users of the group API.</summary>
 public sealed class GroupFaceTests : IDisposable
 {
     private readonly GroupWorld _world = new();

@@ -4,7 +4,7 @@ using CounterGroup = Mosaik.Groups.Group<Mosaik.Tests.Groups.CounterCommand, Mos
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>Partitions, restarts, observers, rosters: whole nodes.</summary>
+/// <summary>Full nodes under partitions and restarts, with observers and voter changes.</summary>
 public sealed class GroupFaultTests : IDisposable
 {
     private readonly GroupWorld _world = new();
@@ -27,7 +27,7 @@ public sealed class GroupFaultTests : IDisposable
         await leader.ExecuteManyAsync([GroupWorld.Increment(2), GroupWorld.Increment(3)]);
 
         _world.Transports.Links.Heal();
-        await _world.WithinAsync(groups[0].When.LeaderIs(leader.Leader!.Value).WaitAsync(), 90); // it leads
+        await _world.WithinAsync(groups[0].When.LeaderIs(leader.Leader!.Value).WaitAsync(), 90); // a leader's Leader is not null
         await _world.WithinAsync(groups[0].When.Committed().Reaches(new LogIndex(3)).WaitAsync(), 10);
         foreach (var group in groups)
             Assert.Equal(6L, (await group.QueryAsync(default)).Result);
@@ -45,7 +45,7 @@ public sealed class GroupFaultTests : IDisposable
         CounterGroup[] groups = [GroupWorld.Join(nodes[0], machine), GroupWorld.Join(nodes[1]), GroupWorld.Join(nodes[2])];
         await _world.UntilAsync(() => groups.All(g => g.IsOnline), 30, "a group of three");
         await groups[0].ExecuteAsync(GroupWorld.Increment(1));
-        await _world.DelayAsync(10); // until they count as a part
+        await _world.DelayAsync(10); // until the bonds count toward the size of a partition side
         await using var divergences = groups[0].DivergencesAsync().GetAsyncEnumerator(TestContext.Current.CancellationToken);
         _world.Cut(nodes[..1], nodes[1..]);
         await _world.UntilAsync(() => groups[0].IsLeader && groups[0].Bonds.Count == 0, 30, "a leader alone");
@@ -79,7 +79,7 @@ public sealed class GroupFaultTests : IDisposable
         await Task.WhenAll(changed);
         await rest[1].ExecuteAsync(GroupWorld.Increment(1));
 
-        // Less than any timer of an election.
+        // The limit is shorter than any election timeout.
         Assert.InRange(_world.Now - began, TimeSpan.Zero, TimeSpan.FromMilliseconds(400));
         Assert.Equal(2L, (await rest[1].QueryAsync(default)).Result);
     });
@@ -103,7 +103,7 @@ public sealed class GroupFaultTests : IDisposable
         await Assert.ThrowsAsync<GroupDivergedException>(async () => await groups[1].QueryAsync(default, Consistency.Strong));
         Assert.Equal(6L, (await groups[0].QueryAsync(default)).Result);
 
-        // Nobody waits for what will not come, nor is told to.
+        // Calls fail as non-transient, and waits for unreachable conditions throw instead of hanging.
         var refused = await Assert.ThrowsAsync<GroupOfflineException<int>>(async () => await groups[1].ExecuteAsync(1));
         Assert.Equal((OfflineReason.Diverged, OfflineOutcome.NotSubmitted, false), (refused.Reason, refused.Outcome, refused.IsTransient));
         var when = groups[1].When;
@@ -173,7 +173,7 @@ public sealed class GroupFaultTests : IDisposable
         var observer = GroupWorld.Join(nodes[1], new Counter { Preference = LeadershipPreference.Observer });
         await _world.DiscoverAsync(nodes);
         await _world.WithinAsync(observer.When.Online().WaitAsync(), GroupWorld.T);
-        await _world.DelayAsync(10); // the time in which nobody who has just joined gives up
+        await _world.DelayAsync(10); // past the grace period of a new member
 
         _world.Cut(nodes[..1], nodes[1..]);
         var lost = observer.ExecuteAsync(GroupWorld.Increment(1)).AsTask();
@@ -290,14 +290,14 @@ public sealed class GroupFaultTests : IDisposable
         var nodes = await _world.StartManyAsync(count);
         var groups = nodes.Select(n => GroupWorld.Join(n, options: GroupOptions.Replicas(count))).ToArray();
         await _world.DelayAsync(10);
-        Assert.All(groups, g => Assert.False(g.IsLeader)); // nobody founds it alone
+        Assert.All(groups, g => Assert.False(g.IsLeader)); // no voter bootstraps alone
         await _world.DiscoverAsync(nodes);
         foreach (var group in groups)
             await _world.WithinAsync(group.When.Online().WaitAsync(), 30);
         return (nodes, groups);
     }
 
-    /// <summary>Adds up, and cannot be reset.</summary>
+    /// <summary>A state machine that sums its commands and cannot be reset.</summary>
     private sealed class Rigid : IStateMachine<int, Unit, long>
     {
         private long _sum;

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>Joining, handles, leaving, failing.</summary>
+/// <summary>The lifecycle of group handles: joining, leaving and failure.</summary>
 public sealed class GroupHandleTests : IDisposable
 {
     private readonly GroupWorld _world = new();

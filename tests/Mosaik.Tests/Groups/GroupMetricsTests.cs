@@ -8,7 +8,7 @@ namespace Mosaik.Tests.Groups;
 /// <summary>Instruments and log events.</summary>
 public sealed class GroupMetricsTests : IDisposable
 {
-    // A seed of its own: the network's label tells its measurements from those of tests that run at the same time.
+    // A unique seed gives a unique network label, which separates these measurements from those of concurrent tests.
     private readonly GroupWorld _world = new(seed: 4014);
     private readonly Dictionary<string, long> _sums = [];
     private readonly Dictionary<string, long> _last = [];
@@ -67,7 +67,7 @@ public sealed class GroupMetricsTests : IDisposable
         Assert.Contains(group.Id.ToString(), lines[0].Text, StringComparison.Ordinal);
         Assert.Contains("other options", lines[2].Text, StringComparison.Ordinal);
 
-        // The machine has no wire name, so its CLR name is part of the id: said once per node.
+        // The state machine has no wire name, so its CLR name is part of the id. This is logged once per node.
         Assert.Single(log.Lines, l => l.Id == 1100 && l.Text.Contains(nameof(Counter), StringComparison.Ordinal));
     });
 }

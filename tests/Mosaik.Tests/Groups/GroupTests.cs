@@ -2,7 +2,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>Whole groups under virtual time.</summary>
+/// <summary>Basic group behavior of full nodes in virtual time.</summary>
 public sealed class GroupTests : IDisposable
 {
     private readonly GroupWorld _world = new();
@@ -62,7 +62,7 @@ public sealed class GroupTests : IDisposable
             await groups[2].DisposeAsync();
             foreach (var node in nodes)
                 await node.DisposeAsync();
-            await world.DelayAsync(60); // what the transports still remember
+            await world.DelayAsync(60); // lets the transports' remaining timers expire
         });
         Assert.Equal(before, world.Discovery.Scheduler.PendingTimers);
         Assert.Equal(0, world.Discovery.OpenConnections);
@@ -81,7 +81,7 @@ public sealed class GroupTests : IDisposable
                 await world.WithinAsync(group.When.Online().WaitAsync(), 30);
             for (uint i = 0; i < 20; i++)
                 await groups[i % 3].ExecuteAsync(GroupWorld.Increment(i));
-            leader = groups[0].Leader.ToString()!; // online means that one is known
+            leader = groups[0].Leader.ToString()!; // an online group has a leader
         });
         return (world.Now, world.Discovery.Scheduler.Steps, leader);
     }

@@ -21,7 +21,7 @@ public sealed class GroupUdpTests
         },
     };
 
-    /// <summary>Patient enough that a slow machine does not look like a lost leader.</summary>
+    /// <summary>Timeouts that are long enough that a slow host is not mistaken for a leader failure.</summary>
     private static readonly GroupOptions Patient = Quick with { Consensus = Quick.Consensus.Deprioritized(8) };
 
     [Fact]
@@ -50,7 +50,7 @@ public sealed class GroupUdpTests
             }
 
             var ids = groups.SelectMany(g => g.Bonds.Select(b => b.Id)).Distinct().ToArray();
-            Assert.Equal(3, ids.Length); // every id is shared by exactly two ends: the exporter of real TLS agrees
+            Assert.Equal(3, ids.Length); // both sides of each bond derive the same id from the real TLS exporter
             await ExecuteAsync(groups[1], 7);
             await ExecuteAsync(groups[2], 8);
             Assert.Equal(1290L, (await Within(groups[1].QueryAsync(default, Consistency.Strong), "a strong query")).Result);
@@ -70,7 +70,7 @@ public sealed class GroupUdpTests
         }
     }
 
-    /// <summary>A slow machine may lose its leader at any time: what was not submitted is submitted again.</summary>
+    /// <summary>Retries a command that was not submitted, because a slow host may lose its leader at any time.</summary>
     private static async Task ExecuteAsync(CounterGroup group, uint by)
     {
         while (true)

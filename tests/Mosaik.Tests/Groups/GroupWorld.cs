@@ -63,7 +63,7 @@ internal sealed class GroupWorld : IDisposable
     public Task UntilAsync(Func<bool> condition, double seconds, string what) =>
         _world.UntilAsync(condition, TimeSpan.FromSeconds(seconds), what);
 
-    /// <summary>A task must end within some time of the world.</summary>
+    /// <summary>Waits for a task, with a timeout in virtual time.</summary>
     public Task<TResult> WithinAsync<TResult>(ValueTask<TResult> task, TimeSpan limit) => task.AsTask().WaitAsync(limit, Time);
 
     public Task WithinAsync(ValueTask task, TimeSpan limit) => task.AsTask().WaitAsync(limit, Time);
@@ -75,7 +75,7 @@ internal sealed class GroupWorld : IDisposable
 
     public static IPAddress HostOf(Network node) => node.Local.Endpoint.LocalAddresses[0].Address;
 
-    /// <summary>Cuts nodes off from others.</summary>
+    /// <summary>Partitions the network between two sets of nodes.</summary>
     public void Cut(IEnumerable<Network> some, IEnumerable<Network> others) =>
         Transports.Links.Partition([.. some.Select(HostOf)], [.. others.Select(HostOf)]);
 }

@@ -4,7 +4,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>When a bond pings and when it gives up.</summary>
+/// <summary>When a bond sends a ping, and when it times out.</summary>
 public sealed class HeartbeatCoreTests
 {
     private static readonly TimeSpan Start = TimeSpan.FromSeconds(1);
@@ -76,8 +76,7 @@ public sealed class HeartbeatCoreTests
     }
 
     /// <summary>
-    /// While something large comes in, bytes arrive all the time and nothing is asked for: the sender needs to hear
-    /// that it is heard, or it gives up.
+    /// While a large message arrives, the receiver has nothing to respond to. It must still send pings, or the sender would time out.
     /// </summary>
     [Fact]
     public void Who_only_receives_pings_once_per_interval()

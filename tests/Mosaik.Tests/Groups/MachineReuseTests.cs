@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>A machine object that has been in a group has the state of that one.</summary>
+/// <summary>Reusing a state machine instance that still holds the state of an earlier group.</summary>
 public sealed class MachineReuseTests : IDisposable
 {
     private readonly GroupWorld _world = new();

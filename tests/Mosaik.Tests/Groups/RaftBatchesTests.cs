@@ -3,7 +3,7 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>What a turn of a group asks for, until it is carried out.</summary>
+/// <summary>The batches that hold the effects of a turn until they are executed.</summary>
 public sealed class RaftBatchesTests
 {
     private readonly RaftBatches _batches = new();

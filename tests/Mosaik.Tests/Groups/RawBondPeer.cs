@@ -9,7 +9,7 @@ using Mosaik.Tests.Discovery;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>A peer that speaks the groups protocol byte by byte.</summary>
+/// <summary>A test peer that sends the raw frames of the groups protocol.</summary>
 internal sealed class RawBondPeer
 {
     private readonly GroupWorld _world;
@@ -23,7 +23,7 @@ internal sealed class RawBondPeer
 
     public PeerId Id => _peer.Key.PeerId;
 
-    /// <summary>Its signed entry, as a member of some groups.</summary>
+    /// <summary>Creates a signed peer entry that lists the given groups.</summary>
     public SignedPeerEntry Entry(params GroupId[] groups)
     {
         var version = new PeerVersion(_world.Discovery.NowMs, _world.Discovery.NowMs);
@@ -52,7 +52,7 @@ internal sealed class RawBondPeer
         return BondHandshake.EncodeStart(network ?? _world.Discovery.Id, group, proof, [], extension);
     }
 
-    /// <summary>The secret of a connection, or of one stream of a shared one.</summary>
+    /// <summary>Returns the TLS exporter value of a connection, or of one stream of a shared connection.</summary>
     public static UniqueId ExporterOf(ITransportConnection connection, GroupId group, ITransportStream? stream = null)
     {
         byte[] context = [.. "/mosaik/groups/1"u8, .. stream is null ? [] : (byte[])[0, 0, 0, 0, 0, 0, 0, checked((byte)stream.Id)]];
@@ -61,7 +61,7 @@ internal sealed class RawBondPeer
         return UniqueId.FromRaw(output);
     }
 
-    /// <summary>Sends one frame on a new connection and tells how it ended.</summary>
+    /// <summary>Sends one frame on a new connection, and returns the code with which the node closes it.</summary>
     public async Task<CloseCode?> RefusedAsync(Network node, Func<ITransportConnection, byte[]> message, double seconds = 20)
     {
         var (connection, stream) = await OpenAsync(node);
@@ -69,7 +69,7 @@ internal sealed class RawBondPeer
         return (await _world.WithinAsync(connection.WaitClosedAsync(), seconds)).RemoteCode;
     }
 
-    /// <summary>Shakes hands and reads the answer.</summary>
+    /// <summary>Performs the bond handshake and returns the node's response.</summary>
     public async Task<(ITransportConnection Connection, ITransportStream Stream, BondHandshake.End End)> BondAsync(
         Network node, GroupId group, BondExtension? extension = null)
     {

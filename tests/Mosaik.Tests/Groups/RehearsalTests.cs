@@ -2,7 +2,7 @@ using Mosaik.Groups.Protocol;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>The rehearsal reaches the code that it is meant to compile.</summary>
+/// <summary>The Raft warm-up runs the code paths that it is meant to JIT-compile.</summary>
 public sealed class RehearsalTests
 {
     [Theory]

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>Machines that reply: whoever executes a command learns what became of exactly this one.</summary>
+/// <summary>State machines with replies: each caller receives the result of its own command.</summary>
 public sealed class ReplyTests : IDisposable
 {
     private readonly GroupWorld _world = new();
@@ -18,7 +18,7 @@ public sealed class ReplyTests : IDisposable
         Receipt paid = await groups[1].ExecuteAsync(GroupWorld.Increment(100));
         Assert.Equal(new Receipt(true, 100), paid);
 
-        // From all members at once: only the order of the log decides who gets something.
+        // All members withdraw concurrently, so the log order decides which withdrawals succeed.
         var calls = new List<(uint Amount, Task<ReplyAt<Receipt>> Call)>();
         for (uint i = 0; i < 60; i++)
             calls.Add((1 + (i % 7), groups[(int)i % 3].ExecuteAsync(GroupWorld.Decrement(1 + (i % 7))).AsTask()));
@@ -40,7 +40,7 @@ public sealed class ReplyTests : IDisposable
     [InlineData(1)]
     public void A_call_of_many_commands_gets_a_reply_to_each(int caller) => _world.Run(async () =>
     {
-        // More than are applied at once.
+        // More commands than fit in one apply batch.
         const int Count = 10_000;
         var groups = await ClusterAsync(2);
         await groups[1 - caller].FeedAsync(GroupWorld.Increment(5));
@@ -63,7 +63,7 @@ public sealed class ReplyTests : IDisposable
         var second = await with.ExecuteAsync(GroupWorld.Decrement(4));
         Assert.Equal((1UL, 2UL, new Receipt(false, 3)), (first.Value, second.Index.Value, second.Reply));
 
-        // On one node all handles share one machine, and it was not asked for replies.
+        // All handles on a node share one state machine, which was joined without replies here.
         var error = Assert.Throws<MosaikConfigurationException>(() => nodes[1].Groups.Join(GroupWorld.Key, new Vault()));
         Assert.Contains("replies to commands", error.Message, StringComparison.Ordinal);
     });
@@ -90,10 +90,10 @@ public sealed class ReplyTests : IDisposable
         return groups;
     }
 
-    /// <summary>What became of a payment.</summary>
+    /// <summary>The result of a payment.</summary>
     internal sealed record Receipt(bool IsPaid, long Left);
 
-    /// <summary>Pays only what it has.</summary>
+    /// <summary>An account that rejects overdrafts.</summary>
     private sealed class Vault : IStateMachine<CounterCommand, Unit, long, Receipt>
     {
         private long _value;

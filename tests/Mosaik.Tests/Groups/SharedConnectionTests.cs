@@ -15,7 +15,7 @@ using Plain = Mosaik.Groups.Group<Mosaik.Groups.Unit, Mosaik.Groups.Unit, Mosaik
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>The bonds of two nodes as streams of one connection, and what becomes of those that need one each.</summary>
+/// <summary>The bonds between two nodes share one connection as streams. Also covers peers that need one connection per bond.</summary>
 public sealed class SharedConnectionTests : IDisposable
 {
     private const int NoRoom = 4029;
@@ -35,7 +35,7 @@ public sealed class SharedConnectionTests : IDisposable
         Assert.Equal(700, ours.Select(static g => g.Bonds.Single().Id).Distinct().Count());
         Assert.Single(ours.Select(g => SharedOf(g)).Distinct());
 
-        // An entry of 22 KB, which every group has to hear of.
+        // Every group must see the changed 22 KB peer entry, without it being sent once per group.
         await _world.DelayAsync(8);
         var sent = _world.Transports.SentBytes;
         nodes[0].Discovery.AddTags("changed");
@@ -141,14 +141,14 @@ public sealed class SharedConnectionTests : IDisposable
         Assert.DoesNotContain(alone, i => ours[i].IsLeader || theirs[i].IsLeader);
         Assert.All(alone, i => Assert.Single(log.Lines, l => l.Id == NoRoom && l.Text.Contains($"{ours[i].Id:S}", StringComparison.Ordinal)));
 
-        // Who is not there has no say.
+        // A peer that has left no longer blocks the election.
         foreach (var group in theirs)
             await group.DisposeAsync();
         await _world.DiscoverAsync(nodes);
         await _world.UntilAsync(() => alone.All(i => ours[i].IsLeader), 10, "they lead when the other one has left");
     });
 
-    /// <summary>More streams than QUIC allows at first, and its own flow control. <c>MOSAIK_GROUPS=2000</c> takes more.</summary>
+    /// <summary>Uses more streams than QUIC initially allows, with real flow control. Set <c>MOSAIK_GROUPS=2000</c> for more groups.</summary>
     [Fact]
     public async Task A_link_that_is_not_read_holds_up_no_other_on_real_QUIC()
     {
@@ -166,9 +166,9 @@ public sealed class SharedConnectionTests : IDisposable
         await one.SyncWithAsync(other.Local.Address);
         await Task.WhenAll(ours.Concat(theirs).Select(static g => g.Bonds.WhenAny(static b => b.Count == 1).WaitAsync().AsTask())).WaitAsync(BusyMachine.Patience);
 
-        // The loop of one group stands still, until its inbox and its stream are full.
+        // Block one group's loop until its inbox and its stream are full.
         using var stall = new ManualResetEventSlim();
-        await other.Groups.Find(theirs[0].Id)!.Loop.PostAsync(() => stall.Wait(BusyMachine.Patience)); // it has joined
+        await other.Groups.Find(theirs[0].Id)!.Loop.PostAsync(() => stall.Wait(BusyMachine.Patience)); // the node has joined the group
         var stalled = ours[0].Bonds.Single().Connection;
         var frame = BondMessage.OfEntry(BondMessage.Raft, new byte[4000]);
         for (var i = 0; i < 12_000; i++)

@@ -5,7 +5,7 @@ using Blobs = Mosaik.Groups.Group<byte[], Mosaik.Groups.Unit, int>;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>What takes longer on the line than any time-out: it moves, and nobody gives up.</summary>
+/// <summary>A transfer on a slow link may exceed every timeout, as long as it makes progress.</summary>
 public sealed class SlowLineTests : IDisposable
 {
     private const int Megabyte = 1 << 20;
@@ -40,7 +40,7 @@ public sealed class SlowLineTests : IDisposable
         Assert.Equal(1 + (others.Count / 2), (await groups[2].QueryAsync(default, Consistency.Strong)).Result);
     });
 
-    // All of it is with the transport at once: only the receiver can tell that it moves.
+    // The transport buffers the whole command, so only the receiver can observe progress.
     [Fact]
     public void A_command_that_the_transport_has_taken_whole_moves_as_well() => _world.Run(async () =>
     {
@@ -98,7 +98,7 @@ public sealed class SlowLineTests : IDisposable
         MaxLatency = TimeSpan.FromMilliseconds(6),
     };
 
-    /// <summary>The handles of all nodes, the leader's first. Of several groups the same node leads all.</summary>
+    /// <summary>Joins a group on all nodes and returns the handles. The first node leads every group.</summary>
     private async Task<Blobs[]> JoinAsync(string name, GroupOptions options)
     {
         if (_nodes.Length == 0)

@@ -6,7 +6,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>Users' machines that save and load themselves.</summary>
+/// <summary>Application state machines that support snapshots.</summary>
 public sealed class SnapshotGroupTests : IDisposable
 {
     private static readonly GroupKey Key = GroupKey.FromSecret("notes");

@@ -2,7 +2,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>A leader gives the lead away, and stays.</summary>
+/// <summary>A leader transfers leadership and remains a member.</summary>
 public sealed class StepDownTests : IDisposable
 {
     private readonly GroupWorld _world = new();

@@ -5,8 +5,8 @@ using PolyType;
 namespace Mosaik.Tests.Groups;
 
 /// <summary>
-/// A machine learns a new command without losing its state: first every member is replaced by one that understands it, then it
-/// is used (docs/groups.md#upgrading-a-machine-without-losing-its-state).
+/// Adds a command to a state machine without losing its state: all members are upgraded before the command is first used
+/// (docs/groups.md#upgrading-a-machine-without-losing-its-state).
 /// </summary>
 public sealed partial class UpgradeTests : IDisposable
 {
@@ -26,7 +26,7 @@ public sealed partial class UpgradeTests : IDisposable
             await _world.WithinAsync(group.When.RosterComplete().WaitAsync(), 30);
         await old[0].ExecuteAsync(new OldCommand.Raise(100));
 
-        // One after the other; old and new members work together meanwhile.
+        // Upgrade one member at a time. Old and new members work together meanwhile.
         var upgraded = new List<Group<NewCommand, Unit, long>>();
         for (var i = 0; i < 3; i++)
         {

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Groups.Calm;
 
-/// <summary>One process: its node, and the maps that it has opened right at its start.</summary>
+/// <summary>One process: a node and the maps that it opened at startup.</summary>
 internal sealed class CalmNode(int index, Network network, IReadOnlyList<Map<int, int>> maps, TimeSpan startedAt)
 {
     public int Index => index;

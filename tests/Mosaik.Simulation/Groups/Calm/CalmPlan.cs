@@ -2,20 +2,20 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Groups.Calm;
 
-/// <summary>Whom the nodes are told of.</summary>
+/// <summary>The seed nodes that each node is configured with.</summary>
 internal enum Contacts
 {
-    /// <summary>Each of all others.</summary>
+    /// <summary>Each node knows all other nodes.</summary>
     All,
 
-    /// <summary>Each of the first one, which is told of nobody.</summary>
+    /// <summary>Each node knows the first node, which has no seed nodes itself.</summary>
     Seed,
 
-    /// <summary>Each of one more node, which is no member.</summary>
+    /// <summary>Each node knows an extra node that is not a group member.</summary>
     Bootstrap,
 }
 
-/// <summary>What is in the way of a start.</summary>
+/// <summary>A fault during startup.</summary>
 internal enum Obstacle
 {
     None,
@@ -23,25 +23,25 @@ internal enum Obstacle
     /// <summary>The last node starts seconds after the others.</summary>
     Late,
 
-    /// <summary>What the last node says takes a second.</summary>
+    /// <summary>Messages from the last node are delayed by one second.</summary>
     Slow,
 
-    /// <summary>The nodes begin in two parts.</summary>
+    /// <summary>The nodes start on two sides of a partition.</summary>
     Split,
 }
 
-/// <summary>What happens to the leader of the first map while it rests.</summary>
+/// <summary>The fault that hits the leader of the first map while the group is idle.</summary>
 internal enum Trouble
 {
     Crash,
     Isolation,
 
-    /// <summary>It is heard, but what it says to others is lost.</summary>
+    /// <summary>The leader still receives messages, but its outgoing messages are lost.</summary>
     Mute,
     Restart,
 }
 
-/// <summary>Everything that is decided before a run.</summary>
+/// <summary>The parameters of one run, drawn from its seed.</summary>
 internal sealed class CalmPlan
 {
     public CalmPlan(SimulationRandom random)
@@ -73,7 +73,7 @@ internal sealed class CalmPlan
 
     public TimeSpan ObstacleLasts { get; }
 
-    /// <summary>Of a split: the first node on the other side.</summary>
+    /// <summary>The index of the first node on the second side of the partition.</summary>
     public int SecondPart { get; }
 
     public TimeSpan MaxLatency { get; }
@@ -82,7 +82,7 @@ internal sealed class CalmPlan
 
     public Trouble Trouble { get; }
 
-    /// <summary>The node that is no member; those behind it come later.</summary>
+    /// <summary>The index of the seed node that is not a member. Nodes with higher indexes join later.</summary>
     public int Bootstrap => Nodes;
 
     public IEnumerable<int> ContactsOf(int node) => Contacts switch

@@ -1,19 +1,19 @@
 namespace Mosaik.Simulation.Groups.Calm;
 
-// What happens while nothing happens.
+// Checks of idle (quiescent) groups.
 internal sealed partial class CalmWorld
 {
     private static readonly TimeSpan ElectionTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan PreVoteTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan Heartbeat = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Nothing but a pulse per connection and direction is sent, however many maps there are.</summary>
+    /// <summary>Checks that idle nodes send only one heartbeat (pulse) per connection and direction, regardless of the number of maps.</summary>
     private async Task RestAsync()
     {
         const int Beats = 6;
         var (leaders, pulses) = (Leaders(), Beats * _nodes.Count * (_nodes.Count - 1));
 
-        // Discovery has its own business at times.
+        // Retry, because discovery occasionally sends messages too.
         for (var round = 0; Violation is null; round++)
         {
             var before = Transports.SentMessages;
@@ -24,12 +24,12 @@ internal sealed partial class CalmWorld
                 Fail("rest", $"{Transports.SentMessages - before} messages are sent where {pulses} pulses would do. {Describe()}");
         }
 
-        // Parts that have begun apart may meet only now.
+        // Sides that bootstrapped separately may merge only now, which changes a leader.
         if (_plan.Obstacle == Obstacle.None && !Leaders().SequenceEqual(leaders))
             Fail("rest", $"a leader has changed while nothing happened. {Describe()}");
     }
 
-    /// <summary>Writes come just when a rest begins, or in the middle of one: they take no longer, and disturb nobody.</summary>
+    /// <summary>Writes as the group becomes idle, or while it is idle. The writes must not be slower or change a leader.</summary>
     private async Task WriteRarelyAsync()
     {
         await AgreeAsync();
@@ -43,7 +43,7 @@ internal sealed partial class CalmWorld
         }
     }
 
-    /// <summary>A leader that rests is missed as soon as one that sends heartbeats.</summary>
+    /// <summary>Checks that the failure of an idle leader is detected as quickly as that of a leader that sends heartbeats.</summary>
     private async Task TroubleAsync()
     {
         await DelayAsync(Heartbeat * (3 + (4 * _random.NextDouble())));
@@ -65,7 +65,7 @@ internal sealed partial class CalmWorld
                 Transports.Links.Block(other.Host, leader.Host);
         }
 
-        // The mute one would hear of a successor before it has to notice anything by itself.
+        // Separate the followers, or the muted leader would learn of a successor before it detects the lost quorum itself.
         var apart = _plan.Trouble == Trouble.Mute && _plan.Voters > 1 ? others.SelectMany(_ => others, static (a, b) => (a, b)).ToList() : [];
         apart.RemoveAll(static pair => pair.a == pair.b);
         apart.ForEach(pair => Transports.Links.Block(pair.a.Host, pair.b.Host));
@@ -97,7 +97,9 @@ internal sealed partial class CalmWorld
         await AgreeAsync();
     }
 
-    /// <summary>The next member of a rolling restart may be stopped when this one is online: it must not be so with nothing.</summary>
+    /// <summary>
+    /// Checks that a restarted member is not online before it has the data, because a rolling restart then stops the next member.
+    /// </summary>
     private async Task RestartAsync(CalmNode old)
     {
         Faults.Count(FaultKind.Restart);

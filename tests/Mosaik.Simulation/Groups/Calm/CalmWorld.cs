@@ -5,8 +5,8 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Groups.Calm;
 
 /// <summary>
-/// One run: nodes open their maps as they start, and write at once. They begin early where they have heard everybody, and never
-/// otherwise. Then they rest, which nothing that happens may show but the silence.
+/// One run in which nodes open their maps at startup and write immediately. A node may bootstrap early only if all expected peers have
+/// responded. The groups then become idle, which must have no visible effect except less traffic.
 /// </summary>
 internal sealed partial class CalmWorld : NodeWorld
 {
@@ -29,7 +29,7 @@ internal sealed partial class CalmWorld : NodeWorld
 
     private IEnumerable<int> Maps => Enumerable.Range(0, _plan.Maps);
 
-    /// <summary>What some messages take, one after the other.</summary>
+    /// <summary>Returns the time allowed for <paramref name="count"/> consecutive one-way messages.</summary>
     private TimeSpan Ways(int count) => (_plan.MaxLatency * count) + TimeSpan.FromMilliseconds(20);
 
     protected override string Describe() => string.Join("; ", _nodes.Select(node =>
@@ -99,24 +99,24 @@ internal sealed partial class CalmWorld : NodeWorld
     {
         foreach (var node in _nodes.Where(n => Now < n.StartedAt + UsualWait && Maps.Any(n.Leads)))
         {
-            // Whatever has started can be heard, unless it is cut off.
+            // Any started node may have responded, unless its link is blocked.
             var unheard = _plan.ContactsOf(node.Index).Where(other => (other != _plan.Bootstrap && !_nodes.Exists(n => n.Index == other))
                 || Transports.Links.IsBlocked(CalmNode.HostOf(other), node.Host));
             if (unheard.Any() || (_plan is { Contacts: Contacts.Seed } && node.Network.Discovery.Catalog.State.Signed.IsEmpty))
                 Fail("no-guess", $"{node} leads at the age of {Now - node.StartedAt}, and has not heard all that it had to expect");
         }
 
-        // Parts of Available may begin apart, if they have never heard of each other.
+        // In Available mode, sides that have never been in contact may bootstrap separately.
         if ((_plan.Obstacle is Obstacle.None || _plan.Voters > 0) && Maps.Any(map => _nodes.Count(n => n.Leads(map)) > 1))
             Fail("one-beginning", $"two nodes have begun one map. {Describe()}");
 
-        // A node that is told of nobody, and keeps name and address, waits for callers.
+        // A node with no seed nodes and a fixed identity and address waits for incoming connections.
         var isExpected = _plan.Obstacle == Obstacle.None && (_plan.Nodes > 1 || _plan.Contacts == Contacts.Bootstrap);
         if (isExpected && !haveWritten && Now > TimeSpan.FromSeconds(3.5) + Ways(30))
             Fail("ready", $"the first writes still wait, though all have been heard. {Describe()}");
     }
 
-    /// <summary>One more node is online soon, with everything, and nobody else notices.</summary>
+    /// <summary>Checks that a joining node is soon online with all data, and that no leader changes.</summary>
     private async Task WelcomeAsync()
     {
         var leaders = Leaders();
@@ -127,7 +127,7 @@ internal sealed partial class CalmWorld : NodeWorld
             Fail("newcomer", $"it has begun anew, or disturbed the others. {Describe()}");
     }
 
-    /// <summary>One leader for each map, and everybody has what was acknowledged.</summary>
+    /// <summary>Waits until each map has one leader and every node has all acknowledged writes.</summary>
     private async Task AgreeAsync()
     {
         var since = Now;

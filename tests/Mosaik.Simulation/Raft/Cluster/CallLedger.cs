@@ -3,8 +3,8 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Simulation.Raft.Cluster;
 
 /// <summary>
-/// What was called and how it ended: every call ends once, success names the caller's entry, and in Majority a strong answer
-/// contains whatever was acknowledged before it was asked for. Commands are taken to be unique.
+/// Checks call outcomes: every call completes once, a successful call returns the index of its own entry, and in Majority a strong query
+/// sees all commands acknowledged before it started. Assumes that commands are unique.
 /// </summary>
 internal sealed class CallLedger
 {

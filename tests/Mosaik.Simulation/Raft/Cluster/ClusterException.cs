@@ -1,4 +1,4 @@
 namespace Mosaik.Simulation.Raft.Cluster;
 
-/// <summary>A cluster did what it must never do, or did not do what it was driven to.</summary>
+/// <summary>Thrown when a cluster violates an invariant or does not reach the state that a schedule expects.</summary>
 internal sealed class ClusterException(string message) : Exception(message);

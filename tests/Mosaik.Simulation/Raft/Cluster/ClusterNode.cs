@@ -8,7 +8,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Simulation.Raft.Cluster;
 
-/// <summary>One process of a <see cref="RaftCluster"/>: a core with its own clock, and everything it ever said.</summary>
+/// <summary>One process of a <see cref="RaftCluster"/>: a Raft core, its clock, and its recorded outputs.</summary>
 internal sealed class ClusterNode
 {
     private const int Shown = 24;
@@ -44,13 +44,13 @@ internal sealed class ClusterNode
 
     public RaftCore Core { get; }
 
-    /// <summary>What the core has asked for and nobody has done yet.</summary>
+    /// <summary>The effects that the core has requested and the cluster has not yet executed.</summary>
     public RaftEffects Effects { get; } = new();
 
     /// <summary>The node's own clock: schedules let timers fire in any order.</summary>
     public TimeSpan Now { get; set; }
 
-    /// <summary>Whether it is a member of the Rust kind: it sends no extension block.</summary>
+    /// <summary>Whether the node acts like a Rust member, which sends no extension block.</summary>
     public bool IsPlain { get; init; }
 
     public Dictionary<ulong, CommandCompletion> Commands { get; } = [];
@@ -61,7 +61,7 @@ internal sealed class ClusterNode
 
     public List<RaftEvent> Events { get; } = [];
 
-    /// <summary>The numbers of the bonds that exist, as the core knows them.</summary>
+    /// <summary>The peers of the open bonds, by the bond number that the core uses.</summary>
     public SortedDictionary<long, PeerId> Bonds { get; } = [];
 
     /// <summary>Bonds the core wanted closed.</summary>
@@ -69,13 +69,13 @@ internal sealed class ClusterNode
 
     public string? Termination { get; set; }
 
-    /// <summary>Up to where the cluster has compared what this node has committed.</summary>
+    /// <summary>The committed index up to which the cluster has checked this node's log.</summary>
     public ulong CheckedCommit { get; set; }
 
-    /// <summary>The commands of the log, without entries of the protocol.</summary>
+    /// <summary>The commands in the log, excluding protocol entries.</summary>
     public IReadOnlyList<string> Commanded => [.. CommandsUpTo(Core.LogPosition.Index)];
 
-    /// <summary>The commands of the log that are committed: what the state has to be.</summary>
+    /// <summary>The committed commands, which the state machine's state must equal.</summary>
     public IReadOnlyList<string> CommittedCommands => [.. CommandsUpTo(Core.Committed.Index)];
 
     public bool IsLeader => Core.Role == RaftRole.Leader;
@@ -84,7 +84,7 @@ internal sealed class ClusterNode
         $"{Name}: {Core.Role} t{Core.Term} {(Core.Online ? "online" : "offline")} last {Core.LogPosition} "
         + $"committed {Core.Committed.Index} [{(Commanded.Count > Shown ? "…," : "")}{string.Join(',', Commanded.TakeLast(Shown))}]";
 
-    /// <summary>Tells the core of a bond, which has a number that no other had; one with the same peer is replaced.</summary>
+    /// <summary>Reports a bond with a fresh number to the core. It replaces any bond with the same peer.</summary>
     public void BondUp(GroupMember member, bool isExtended, bool isVoter, BondTraits traits = BondTraits.None, MemberProfile profile = default)
     {
         BondDown(member.PeerId);
@@ -92,7 +92,7 @@ internal sealed class ClusterNode
         Core.BondUp(_lastBond, member, isExtended, isVoter, Now, Effects, traits, profile);
     }
 
-    /// <summary>Forgets the bond with a peer; what is said on it goes nowhere.</summary>
+    /// <summary>Removes the bond with a peer. Messages sent on it are dropped.</summary>
     public void BondDown(PeerId peer)
     {
         foreach (var number in Bonds.Where(b => b.Value == peer).Select(static b => b.Key).ToArray())

@@ -5,7 +5,7 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Simulation.Raft.Cluster;
 
-/// <summary>A machine whose state is the list of the commands it has applied, as text.</summary>
+/// <summary>A state machine whose state is the list of applied commands, as strings.</summary>
 internal sealed class JournalMachine : IRaftMachine
 {
     private readonly List<string> _state = [];
@@ -21,10 +21,10 @@ internal sealed class JournalMachine : IRaftMachine
 
     public IReadOnlyList<string> State => _state;
 
-    /// <summary>Where each command was said to stand when it was applied.</summary>
+    /// <summary>The log position that the core passed with each applied command.</summary>
     public IReadOnlyList<(ulong Index, Term Term)> Places => _places;
 
-    /// <summary>Replaces the state by that of another one.</summary>
+    /// <summary>Replaces the state with that of another state machine.</summary>
     public void CopyFrom(JournalMachine other)
     {
         _state.Clear();
@@ -53,7 +53,7 @@ internal sealed class JournalMachine : IRaftMachine
 
     public static string Decode(ReadOnlySpan<byte> command) => Encoding.UTF8.GetString(command);
 
-    /// <summary>For which calls replies were taken, and of which commands.</summary>
+    /// <summary>The calls whose replies were delivered, with the log range of their commands.</summary>
     public Dictionary<object, LogRange> Answered { get; } = [];
 
     public void DeliverReplies(object call, LogRange assigned) => Answered.Add(call, assigned);

@@ -6,14 +6,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Raft.Cluster;
 
-// Bonds and the messages under way.
+// Bonds and in-flight messages.
 internal sealed partial class RaftCluster
 {
     private readonly SortedDictionary<(string From, string To), Queue<byte[]>> _links = [];
     private readonly HashSet<(string, string)> _cut = [];
     private readonly Dictionary<(string From, string To), (Term Term, ulong End)> _sent = [];
 
-    /// <summary>Whether a bond is too slow for entries just now: they are not queued, its peer catches up.</summary>
+    /// <summary>Decides whether a bond is congested. Entries are then not queued, and the peer must catch up later.</summary>
     public Func<string, string, bool>? SkipsEntries { get; set; }
 
     /// <summary>Whether a node announces its departure, voter count and zone, and reads those of others. By default none does.</summary>
@@ -33,7 +33,10 @@ internal sealed partial class RaftCluster
 
     public bool AreBonded(ClusterNode a, ClusterNode b) => _links.ContainsKey((a.Name, b.Name));
 
-    /// <summary>A bond is made; in the same turn the second may hear the last word of the first one's predecessor.</summary>
+    /// <summary>
+    /// Creates a bond. In the same turn, <paramref name="b"/> may first receive a last message from the previous process of
+    /// <paramref name="a"/>.
+    /// </summary>
     public void Bond(string a, string b, ClusterEvent? lastWord = null)
     {
         var one = this[a];
@@ -50,7 +53,7 @@ internal sealed partial class RaftCluster
             Join(other, one, isExtended);
     }
 
-    /// <summary>A full mesh of these nodes, or of all.</summary>
+    /// <summary>Bonds every pair of the named nodes, or of all nodes if none are named.</summary>
     public void Mesh(params string[] names)
     {
         var all = names.Length > 0 ? names : [.. _nodes.Keys];
@@ -61,7 +64,7 @@ internal sealed partial class RaftCluster
         }
     }
 
-    /// <summary>The bond closes on both sides; what is under way is lost.</summary>
+    /// <summary>Closes a bond on both sides and drops its in-flight messages.</summary>
     public void Unbond(string a, string b, ClusterNode? departed = null)
     {
         if (!RemoveLink(a, b))
@@ -77,28 +80,28 @@ internal sealed partial class RaftCluster
             Unbond(name, other);
     }
 
-    /// <summary>The link is silent, both sides still think they are bonded; frames wait.</summary>
+    /// <summary>Blocks a link without closing its bond. Messages stay queued.</summary>
     public void Cut(string a, string b)
     {
         _cut.Add((a, b));
         _cut.Add((b, a));
     }
 
-    /// <summary>The link speaks again: what waited arrives.</summary>
+    /// <summary>Unblocks a link, so that its queued messages can be delivered.</summary>
     public void Uncut(string a, string b)
     {
         _cut.Remove((a, b));
         _cut.Remove((b, a));
     }
 
-    /// <summary>Delivers the next messages of a link, also of a cut one.</summary>
+    /// <summary>Delivers the next messages of a link, even if the link is blocked.</summary>
     public void Deliver(string from, string to, int count = int.MaxValue)
     {
         while (count-- > 0 && Arriving(from, to) is { } next)
             Turn(this[to], next);
     }
 
-    /// <summary>The next message of a link, taken off it, for a turn; null when there is none.</summary>
+    /// <summary>Dequeues the next message of a link as an event for a turn. Returns null if there is none.</summary>
     public ClusterEvent? Arriving(string from, string to)
     {
         if (!_links.TryGetValue((from, to), out var queue) || !queue.TryDequeue(out var message))
@@ -109,7 +112,7 @@ internal sealed partial class RaftCluster
             n => n.Core.Receive(sender.Peer, message, n.Now, n.Effects));
     }
 
-    /// <summary>The first bytes of a message arrive; the rest is under way.</summary>
+    /// <summary>Reports that the first bytes of a message have arrived, while the rest is in flight.</summary>
     public void Hear(string from, string to)
     {
         var sender = this[from];
@@ -117,7 +120,7 @@ internal sealed partial class RaftCluster
             n => n.Core.OnBytesReceived(sender.Peer, n.Now, n.Effects)));
     }
 
-    /// <summary>Delivers everything, one message per link at a time, until nothing is under way.</summary>
+    /// <summary>Delivers messages, one per link at a time, until none are in flight.</summary>
     public void DeliverAll()
     {
         const int MaxMessages = 1_000_000;
@@ -133,14 +136,14 @@ internal sealed partial class RaftCluster
         throw new ClusterException($"Messages never end:\n{this}");
     }
 
-    /// <summary>Loses what waits on a link.</summary>
+    /// <summary>Drops the queued messages of a link.</summary>
     public void Drop(string from, string to)
     {
         if (_links.TryGetValue((from, to), out var queue))
             queue.Clear();
     }
 
-    /// <summary>Takes what waits on a link off it.</summary>
+    /// <summary>Removes and returns the queued messages of a link.</summary>
     public byte[][] Take(string from, string to)
     {
         byte[][] messages = [.. _links[(from, to)]];
@@ -148,10 +151,10 @@ internal sealed partial class RaftCluster
         return messages;
     }
 
-    /// <summary>The message that was put on a link last and still waits there.</summary>
+    /// <summary>Returns the newest queued message of a link.</summary>
     public byte[]? Last(string from, string to) => _links[(from, to)].LastOrDefault();
 
-    /// <summary>Puts a message on a link that no core has sent.</summary>
+    /// <summary>Queues a message that the test has crafted.</summary>
     public void Inject(string from, string to, byte[] message) => _links[(from, to)].Enqueue(message);
 
     private static GroupMember Seen(ClusterNode peer, bool isExtended) =>
@@ -190,7 +193,7 @@ internal sealed partial class RaftCluster
         return true;
     }
 
-    // A Rust member that finds a hole in what the leader of a term sends while it catches up ends its group.
+    // A Rust member terminates its group if, during catch-up, it finds a gap in the entries that a leader sends in one term.
     private void CheckUnbroken(ClusterNode leader, ClusterNode member, byte[] message)
     {
         if ((RaftMessageKind)message[0] != RaftMessageKind.AppendEntries || !AppendEntries.TryRead(message, false, out var entries))

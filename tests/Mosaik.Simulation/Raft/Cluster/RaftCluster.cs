@@ -8,12 +8,11 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Raft.Cluster;
 
 /// <summary>
-/// Cores joined by reliable ordered links, driven event by event: the schedule says which message arrives and whose timer
-/// fires. Deterministic: a run is a function of the seed and of the calls.
+/// Raft cores connected by reliable ordered links and driven one event at a time. The test's schedule decides which message arrives and
+/// which timer fires. A run depends only on the seed and the schedule.
 /// </summary>
 /// <remarks>
-/// Every node has its own clock, which moves only when the schedule says so. Verbs: isolate,
-/// cut, settle, crash, restart. After every event the state of the node touched is compared with its log.
+/// Every node has its own clock, which only the schedule advances. After every event, the affected node's state is compared with its log.
 /// </remarks>
 internal sealed partial class RaftCluster(ulong seed = 1)
 {
@@ -32,13 +31,13 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     /// <summary>Called with every event, for a trace.</summary>
     public Action<string>? Trace { get; set; }
 
-    /// <summary>Sees every input and every message; null = nobody looks.</summary>
+    /// <summary>An optional observer of every input and message.</summary>
     public IClusterObserver? Observer { get; set; }
 
     /// <summary>Whether every step compares state and log (quadratic in the length of the log).</summary>
     public bool ChecksState { get; set; } = true;
 
-    /// <summary>Whether every step compares who leads which term, and in Majority what is committed at which index.</summary>
+    /// <summary>Whether every step checks for one leader per term and, in Majority, one committed entry per index.</summary>
     public bool ChecksHistory { get; set; } = true;
 
     public IEnumerable<ClusterNode> Nodes => _nodes.Values;
@@ -48,8 +47,8 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     public IEnumerable<ClusterNode> Leaders => Nodes.Where(n => n.IsLeader);
 
     /// <summary>
-    /// Starts a process. Its clock starts at zero or as told; unless it is to be young, it moves past the bootstrap delay. A
-    /// log that is given is one that another process has left behind.
+    /// Starts a process with its clock at <paramref name="clock"/>. Unless <paramref name="isYoung"/> is set, the clock then advances past
+    /// the bootstrap delay. Pass <paramref name="log"/> to reuse the log of an earlier process.
     /// </summary>
     public ClusterNode Start(
         string name, Func<RaftSettings, RaftSettings>? configure = null, bool isYoung = false, bool isPlain = false,
@@ -77,8 +76,8 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     }
 
     /// <summary>
-    /// The process is gone with its memory; its bonds end. If silently, its peers do not know before they bond with another
-    /// process of its name.
+    /// Removes a process with its state and closes its bonds. If <paramref name="isSilent"/> is set, peers do not notice until they bond
+    /// with a new process of the same name.
     /// </summary>
     public void Crash(string name, bool departs = false, bool isSilent = false)
     {
@@ -95,7 +94,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         _byPeer.Remove(node.Peer);
     }
 
-    /// <summary>A new process of the same name; with the same peer id unless another is given. Bonds are not made.</summary>
+    /// <summary>Replaces a process with a new, unbonded one. The peer id is kept unless <paramref name="identity"/> is given.</summary>
     public ClusterNode Restart(
         string name, bool isYoung = false, byte? identity = null, bool isSilent = false, bool keepsLog = false)
     {
@@ -105,7 +104,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
             isYoung, old.IsPlain, identity, clock: old.StartedAt, log: keepsLog ? old.Log : null);
     }
 
-    /// <summary>Submits a call; its token.</summary>
+    /// <summary>Submits a call and returns its token.</summary>
     public ulong Submit(string name, SubmitMode mode, params string[] commands)
     {
         var call = Calling(name, mode, commands);
@@ -113,7 +112,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         return call.Input.Token;
     }
 
-    /// <summary>A call for a turn.</summary>
+    /// <summary>Creates the event that submits a call, for use in a turn.</summary>
     public ClusterEvent Calling(string name, SubmitMode mode, params string[] commands)
     {
         var token = ++_tokens;
@@ -133,7 +132,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
 
     public ulong Feed(string name, params string[] commands) => Submit(name, SubmitMode.Feed, commands);
 
-    /// <summary>Asks for the whole state, or for what no machine knows; its token.</summary>
+    /// <summary>Queries the whole state, or makes an unsupported query. Returns the query's token.</summary>
     public ulong Query(string name, bool isStrong, bool isUnknown = false)
     {
         var token = ++_tokens;
@@ -156,7 +155,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
             ? JournalMachine.Decode(done.Result.Span)
             : null;
 
-    /// <summary>Lets time pass on one node, and what is due happen.</summary>
+    /// <summary>Advances one node's clock and fires the timers that become due.</summary>
     public void Pass(string name, TimeSpan time)
     {
         const int MaxTurns = 1000;
@@ -184,7 +183,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         Turn(node, new ClusterEvent(new ClusterInput(InputKind.Timer) { What = "time-out" }, AdvanceNode));
     }
 
-    /// <summary>A leader's heartbeat is due.</summary>
+    /// <summary>Advances a node's clock by one heartbeat interval.</summary>
     public void Heartbeat(string name) => Pass(name, this[name].Settings.HeartbeatInterval);
 
     /// <summary>Delivers everything and lets leaders heartbeat until nothing changes any more.</summary>
@@ -205,9 +204,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         throw new ClusterException($"Nothing settles:\n{this}");
     }
 
-    /// <summary>
-    /// Elects until there is one leader: settles, and while there is none, the timer that is due first fires.
-    /// </summary>
+    /// <summary>Alternates between settling and firing the earliest election timer until all nodes are online under one leader.</summary>
     public ClusterNode Converge(int rounds = 60)
     {
         for (var i = 0; i < rounds; i++)
@@ -223,7 +220,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         throw new ClusterException($"No single leader after {rounds} rounds:\n{this}");
     }
 
-    /// <summary>Calls of living processes that have not ended.</summary>
+    /// <summary>The pending calls of running processes.</summary>
     public IReadOnlyList<string> OpenCalls => _ledger.Open(this);
 
     /// <summary>The node's tickets expire, or are renewed.</summary>
@@ -231,11 +228,11 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         new ClusterInput(InputKind.Tickets) { What = isAuthorized ? "tickets renewed" : "tickets expired", IsAuthorized = isAuthorized },
         n => n.Core.SetAuthorized(isAuthorized, n.Now, n.Effects)));
 
-    /// <summary>Any input, and everything it causes.</summary>
+    /// <summary>Runs an arbitrary input and executes its effects.</summary>
     public void Step(ClusterNode node, string what, Action<ClusterNode> input) =>
         Turn(node, new ClusterEvent(new ClusterInput(InputKind.Other) { What = what }, input));
 
-    /// <summary>Inputs that are worked off together, and everything they cause.</summary>
+    /// <summary>Runs a batch of inputs and then executes their effects.</summary>
     public void Turn(ClusterNode node, params ReadOnlySpan<ClusterEvent> events)
     {
         foreach (var next in events)
@@ -248,7 +245,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         node.Core.Flush(node.Now, node.Effects);
         while (node.Core.Stored < node.Core.LogPosition.Index)
         {
-            // A disk takes no time here. The world "disks" has slow ones.
+            // Disk writes are instant here. The simulation "disks" covers slow disks.
             node.Core.OnDurable(node.Core.LogPosition.Index, node.Now, node.Effects);
             node.Core.Flush(node.Now, node.Effects);
         }
@@ -268,7 +265,8 @@ internal sealed partial class RaftCluster(ulong seed = 1)
 
     public override string ToString() => string.Join('\n', Nodes);
 
-    // Election Safety; the founding term of Available may have several leaders, told apart by lineage, and plain members share all.
+    // Election Safety. The bootstrap term of Available may have several leaders, distinguished by lineage, and plain members may share any
+    // term.
     private void CheckLeaders(ClusterNode node)
     {
         if (!node.IsLeader || node.IsPlain || (!node.Settings.IsMajority && node.Core.Term == Term.One))
@@ -277,7 +275,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
             throw new ClusterException($"Two leaders in term {node.Core.Term}:\n{this}");
     }
 
-    // State-Machine Safety, which only Majority promises: one entry per index, whoever commits it.
+    // State Machine Safety, which only Majority guarantees: all nodes commit the same entry at each index.
     private void CheckCommitted(ClusterNode node)
     {
         if (!node.Settings.IsMajority)
@@ -321,7 +319,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         if (next is null)
             return;
 
-        // The same time passes everywhere; leaders have heartbeated before.
+        // Advance the other clocks equally. Leaders already advanced theirs while sending heartbeats.
         foreach (var node in Nodes.Where(n => n != next && !n.IsLeader).ToArray())
             node.Now += least > TimeSpan.Zero ? least : TimeSpan.Zero;
         TimeOut(next.Name);

@@ -4,8 +4,8 @@ using Mosaik.Quic;
 namespace Mosaik.Simulation.Raft.Cluster;
 
 /// <summary>
-/// The randomness of a plain member. Its first draw, the stripe of its terms, is always 0: two of them may lead the same term, as
-/// Rust members do, which count terms up by one.
+/// The random source of a plain (Rust-compatible) member. Its first draw, which selects the member's term stripe, is always 0. Two plain
+/// members can therefore lead the same term, like Rust members, which increment terms by one.
 /// </summary>
 internal sealed class SharedTerms(RandomSource random) : RandomSource
 {

@@ -4,11 +4,11 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-/// <summary>What the clients did and saw, in the order of the world's steps.</summary>
+/// <summary>The calls of all clients and their results, ordered by simulation step.</summary>
 /// <remarks>
-/// Commands are unique and a strong query returns the whole state, so linearizability (Herlihy, Wing 1990) has an exact test
-/// without search: the final log is the order; every read is a prefix of it, contains all that was acknowledged before it
-/// began, nothing that was submitted after it ended, and reads and writes that follow each other follow in the log too.
+/// Commands are unique and a strong query returns the whole state, so linearizability (Herlihy, Wing 1990) can be checked exactly without a
+/// search. The final log defines the order. Every read must be a prefix of it that contains all commands acknowledged before the read
+/// started, and none submitted after it completed. Operations that do not overlap in time must have the same order in the log.
 /// </remarks>
 internal sealed class ClientHistory
 {
@@ -23,12 +23,12 @@ internal sealed class ClientHistory
     /// <summary>Strong reads that were answered.</summary>
     public int Reads { get; private set; }
 
-    /// <summary>Calls nobody completed, on processes that live.</summary>
+    /// <summary>The pending calls of running processes.</summary>
     public IEnumerable<ulong> Open => _calls.Where(c => c.Value.End is null && !c.Value.IsCrashed).Select(c => c.Key);
 
     public bool IsSubmitted(string command) => _submitted.Contains(command);
 
-    /// <summary>A call reaches a node.</summary>
+    /// <summary>Records the start of a call.</summary>
     public void Begin(ClusterNode node, in ClusterInput input, long step)
     {
         _submitted.UnionWith(input.Commands);
@@ -45,14 +45,13 @@ internal sealed class ClientHistory
         open.Add(call);
     }
 
-    /// <summary>What was called on a node and has not ended.</summary>
+    /// <summary>Returns the pending calls of a node.</summary>
     public IReadOnlyList<OpenCall> OpenOn(ClusterNode node) =>
         _open.TryGetValue(node, out var open) ? [.. open.Select(c => c.Describe())] : [];
 
-    /// <summary>A call by its token.</summary>
     public OpenCall? Find(ulong token) => _calls.TryGetValue(token, out var call) ? call.Describe() : null;
 
-    /// <summary>The call that ended like this, if it did.</summary>
+    /// <summary>Whether a call has completed successfully.</summary>
     public bool IsServed(ulong token) => _calls.TryGetValue(token, out var call) && call.IsServed;
 
     public long AskedAt(ulong token) => _calls.TryGetValue(token, out var call) ? call.Begin : long.MaxValue;
@@ -70,7 +69,7 @@ internal sealed class ClientHistory
         return _answeredNow;
     }
 
-    /// <summary>Takes over what ended on a node.</summary>
+    /// <summary>Collects the calls that have completed on a node.</summary>
     public void Complete(ClusterNode node, long step)
     {
         foreach ((var token, var done) in node.Commands)
@@ -97,7 +96,7 @@ internal sealed class ClientHistory
             }
         }
 
-        // Only what is still open matters from here on.
+        // Keep only the pending calls.
         if (node.Commands.Count + node.Queries.Count > 0)
             _open.GetValueOrDefault(node)?.RemoveAll(static c => c.End is not null);
         node.Commands.Clear();
@@ -111,7 +110,7 @@ internal sealed class ClientHistory
         _open.Remove(node);
     }
 
-    /// <summary>A node took back what it had committed from an index on, and said so.</summary>
+    /// <summary>Records that a node reported a rollback of its committed entries, starting at an index.</summary>
     public void Reverted(ClusterNode node, ulong from)
     {
         foreach (var call in _calls.Values)
@@ -121,7 +120,7 @@ internal sealed class ClientHistory
         }
     }
 
-    /// <summary>Judges the whole history against the final order of commands.</summary>
+    /// <summary>Checks the whole history against the final order of commands.</summary>
     public void Judge(IReadOnlyList<string> final, bool isMajority)
     {
         var position = new Dictionary<string, int>();
@@ -143,7 +142,7 @@ internal sealed class ClientHistory
         var isThere = call.Commands.Any(position.ContainsKey);
         var commands = string.Join(',', call.Commands);
 
-        // A member that catches up may get a part of a batch and, if nobody has acknowledged it, lead with that part.
+        // During catch-up a member may receive a prefix of a batch and, if the batch was not acknowledged, become leader with that prefix.
         string[] kept = [.. call.Commands.TakeWhile(position.ContainsKey)];
         var isPrefix = call.Commands.Count(position.ContainsKey) == kept.Length
             && kept.Select((c, i) => position[c] == position[kept[0]] + i).All(static isNext => isNext);
@@ -160,7 +159,7 @@ internal sealed class ClientHistory
 
     private void JudgeOrder(IReadOnlyList<string> final, Dictionary<string, int> position)
     {
-        // What an operation shows to have happened: writes their own place, reads the end of what they saw.
+        // Each operation's position in the log: the range of a write, or the end of the prefix that a read saw.
         List<(long Begin, long End, int From, int To, string What)> seen = [];
         foreach (var call in _calls.Values.Where(c => c.End is not null))
         {
@@ -247,23 +246,23 @@ internal sealed class ClientHistory
     }
 }
 
-/// <summary>A call, for those who ask about it.</summary>
+/// <summary>A read-only description of a call.</summary>
 /// <param name="Token">Its token.</param>
 /// <param name="Begin">The step at which it was made.</param>
-/// <param name="At">When, on the clock of its node.</param>
-/// <param name="Mode">What is waited for; null = the answer to a query.</param>
+/// <param name="At">The start time, on the clock of its node.</param>
+/// <param name="Mode">The submit mode, or null for a query.</param>
 /// <param name="IsStrong">Whether a query is strong.</param>
 /// <param name="Commands">Its commands.</param>
 internal readonly record struct OpenCall(ulong Token, long Begin, TimeSpan At, SubmitMode? Mode, bool IsStrong, string[] Commands)
 {
-    /// <summary>Whether no machine has an answer to a query.</summary>
+    /// <summary>Whether the query is one that the state machine does not support.</summary>
     public bool IsUnknown { get; init; }
 
     public string What => Mode is { } mode ? $"{mode} {string.Join(',', Commands)}" : "query";
 
     public string? Last => Commands.LastOrDefault();
 
-    /// <summary>How long it may be open; null = as long as its leader leads.</summary>
+    /// <summary>Returns the call's timeout, or null if the call may wait until the leader changes.</summary>
     public TimeSpan? Timeout(RaftSettings settings) => Mode switch
     {
         null => settings.QueryTimeout,

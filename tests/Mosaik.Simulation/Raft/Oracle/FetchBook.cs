@@ -3,9 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-/// <summary>
-/// What a member that catches up was told by others, and what it has asked them for.
-/// </summary>
+/// <summary>Tracks the log ranges that peers have offered to a member during catch-up, and the member's fetch requests.</summary>
 internal sealed class FetchBook
 {
     private static readonly TimeSpan LongestRest = TimeSpan.FromSeconds(60);
@@ -14,18 +12,18 @@ internal sealed class FetchBook
     private readonly Dictionary<PeerId, TimeSpan> _asked = [];
     private readonly Dictionary<PeerId, (int Failures, TimeSpan RestsUntil)> _slow = [];
 
-    // When requests were sent that have no answer yet; bonds keep the order. They outlive the catch-up that made them.
+    // The send times of unanswered requests, in order (bonds are FIFO). Requests outlive the catch-up that sent them.
     private readonly Dictionary<PeerId, Queue<TimeSpan>> _open = [];
     private TimeSpan? _idleSince;
 
-    /// <summary>The catch-up is over.</summary>
+    /// <summary>Called when the catch-up finishes.</summary>
     public void Clear()
     {
         _offered.Clear();
         Renew();
     }
 
-    /// <summary>Another one has begun: it holds nothing against anybody.</summary>
+    /// <summary>Called when a new catch-up starts, which clears all backoffs.</summary>
     public void Renew()
     {
         HasAnswer = false;
@@ -34,7 +32,7 @@ internal sealed class FetchBook
         _idleSince = null;
     }
 
-    /// <summary>The bond is gone, and with it all that was said over it.</summary>
+    /// <summary>Discards the state of a peer whose bond has closed.</summary>
     public void Forget(PeerId peer)
     {
         _offered.Remove(peer);
@@ -59,10 +57,10 @@ internal sealed class FetchBook
 
     public void Asked(PeerId peer, TimeSpan now) => _asked[peer] = now;
 
-    /// <summary>Whether a member owes the catch-up an answer.</summary>
+    /// <summary>Whether the current catch-up is waiting for a response from a peer.</summary>
     public bool IsAsked(PeerId peer) => _asked.ContainsKey(peer);
 
-    /// <summary>A request was sent, by whatever catch-up.</summary>
+    /// <summary>Records a request of the current or an earlier catch-up.</summary>
     public void Sent(PeerId peer, TimeSpan now)
     {
         if (!_open.TryGetValue(peer, out var open))
@@ -70,14 +68,14 @@ internal sealed class FetchBook
         open.Enqueue(now);
     }
 
-    /// <summary>How long nobody owes an answer that may still be in time.</summary>
+    /// <summary>Returns how long there has been no pending request that is still within its timeout.</summary>
     public TimeSpan IdleFor(TimeSpan now, TimeSpan timeout)
     {
         _idleSince = _open.Values.Any(o => o.Count > 0 && o.Last() + timeout > now) ? null : _idleSince ?? now;
         return now - (_idleSince ?? now);
     }
 
-    /// <summary>Who has not answered in time rests, longer every time.</summary>
+    /// <summary>Expires overdue requests and applies an exponential backoff to their peers.</summary>
     public void Expire(TimeSpan now, TimeSpan timeout)
     {
         foreach ((var peer, var at) in _asked.Where(a => a.Value + timeout <= now).ToArray())
@@ -91,7 +89,7 @@ internal sealed class FetchBook
 
     public bool Rests(PeerId peer, TimeSpan now) => _slow.TryGetValue(peer, out var slow) && now < slow.RestsUntil;
 
-    /// <summary>Whether a member has said that it has these.</summary>
+    /// <summary>Whether a peer has offered the whole range.</summary>
     public bool IsOffered(PeerId peer, LogRange range) =>
         _offered.TryGetValue(peer, out var has) && range.Start > has.Start && range.End <= has.End;
 }

@@ -6,7 +6,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-/// <summary>What the oracle knows of one process: its state before the current input, and what it was told in its term.</summary>
+/// <summary>The oracle's model of one process: its state before the current input, and the messages that it received in its term.</summary>
 internal sealed class NodeView(ClusterNode node)
 {
     public ClusterNode Node { get; } = node;
@@ -14,13 +14,13 @@ internal sealed class NodeView(ClusterNode node)
     /// <summary>The log as it was after the last turn; changed by <see cref="Truncate"/> and <see cref="Append"/>.</summary>
     public List<LogEntry> Log { get; } = [];
 
-    /// <summary>Length of the log before what the current turn appended.</summary>
+    /// <summary>The length of the log, excluding entries appended in the current turn.</summary>
     public int Kept { get; set; }
 
-    /// <summary>Whether the current turn has taken entries away.</summary>
+    /// <summary>Whether the current turn truncated the log.</summary>
     public bool IsTruncated { get; set; }
 
-    /// <summary>The commands among the entries that the current turn has taken away.</summary>
+    /// <summary>The commands that the current turn truncated.</summary>
     public HashSet<string> Removed { get; } = [];
 
     /// <summary>Inputs of the current turn so far.</summary>
@@ -29,49 +29,49 @@ internal sealed class NodeView(ClusterNode node)
     /// <summary>The step before the first input of the current turn.</summary>
     public long TurnBegan { get; set; }
 
-    /// <summary>Who is bonded, and whether it announced the role Voter.</summary>
+    /// <summary>The bonded members, and whether each announced the role Voter.</summary>
     public SortedDictionary<PeerId, (GroupMember Member, bool IsVoter)> Bonds { get; } = [];
 
     /// <summary>When each bond was made, on the node's clock.</summary>
     public Dictionary<PeerId, TimeSpan> BondedAt { get; } = [];
 
-    /// <summary>What bonded leaders have said of their parts in their last heartbeats.</summary>
+    /// <summary>The partition side that each bonded leader reported in its last heartbeat.</summary>
     public Dictionary<PeerId, PartitionSide?> Parts { get; } = [];
 
-    /// <summary>Whether the part of the leader that was heard last is to go on (above 0), or to give way (below 0).</summary>
+    /// <summary>Whether the side of the leader that sent the latest message wins the merge (positive) or loses it (negative).</summary>
     public int Precedence { get; set; }
 
-    /// <summary>Whether it has ever had a plain bond.</summary>
+    /// <summary>Whether the node has ever had a bond without .NET extensions.</summary>
     public bool HasMetPlain { get; private set; }
 
-    /// <summary>Bonded voters that have shown it a log which is not empty.</summary>
+    /// <summary>The bonded voters that have reported a non-empty log.</summary>
     public HashSet<PeerId> Founded { get; } = [];
 
-    /// <summary>When the bond of a member ended last, on the node's clock; whether it said good-bye.</summary>
+    /// <summary>When each member's bond last closed, on the node's clock, and whether the member left gracefully.</summary>
     public Dictionary<GroupMember, (TimeSpan At, bool HasDeparted)> Losses { get; } = [];
 
     public bool IsAuthorized { get; set; } = true;
 
-    /// <summary>Whether its entries of term 1 come from a catch-up that did not say yet whose founding they are.</summary>
+    /// <summary>Whether the node's term-1 entries came from a catch-up that has not yet identified their lineage.</summary>
     public bool IsFoundingUnknown { get; set; }
 
-    /// <summary>Whose founding it took its entries of term 1 for, before the current turn.</summary>
+    /// <summary>The lineage that the node attributed its term-1 entries to before the current turn.</summary>
     public UniqueId? Founding { get; set; }
 
-    /// <summary>Whether it had to take something back before, and its machine could not.</summary>
+    /// <summary>Whether the node needed a rollback that its state machine did not support.</summary>
     public bool HasDiverged { get; set; }
 
     public bool Online { get; set; }
 
     public bool IsCatchingUp { get; set; }
 
-    /// <summary>Events of the core before the current turn.</summary>
+    /// <summary>The number of core events before the current turn.</summary>
     public int Events { get; set; }
 
-    /// <summary>A leader's last broadcast.</summary>
+    /// <summary>The time of a leader's last broadcast.</summary>
     public TimeSpan BroadcastAt { get; set; }
 
-    /// <summary>The committed index in it.</summary>
+    /// <summary>The committed index in that broadcast.</summary>
     public ulong Announced { get; set; }
 
     /// <summary>A leader's committed index at its last two heartbeats.</summary>
@@ -80,13 +80,13 @@ internal sealed class NodeView(ClusterNode node)
     /// <summary>Whether a heartbeat is due in the current input, on a leader that has bonds.</summary>
     public bool IsTick { get; set; }
 
-    /// <summary>When it reported last that too few members are there.</summary>
+    /// <summary>When the node last reported too few members.</summary>
     public TimeSpan ToldFewAt { get; set; } = TimeSpan.FromSeconds(-30);
 
-    /// <summary>When it reported last that too many voters are there.</summary>
+    /// <summary>When the node last reported too many voters.</summary>
     public TimeSpan ToldManyAt { get; set; } = TimeSpan.FromSeconds(-30);
 
-    /// <summary>Why it removes the members whose removal it has proposed: by place and term.</summary>
+    /// <summary>The reason for each voter removal that the node has proposed, by log position.</summary>
     public Dictionary<(ulong Index, Term Term), VoterRemoval> Removals { get; } = [];
 
     public Term Term { get; set; }
@@ -99,12 +99,12 @@ internal sealed class NodeView(ClusterNode node)
 
     public PeerId? Leader { get; set; }
 
-    /// <summary>The process behind that name which it has accepted.</summary>
+    /// <summary>The incarnation of the leader that the node has accepted.</summary>
     public GroupMember Accepted { get; set; }
 
     public TimeSpan ElectionDeadline { get; set; } = TimeSpan.MaxValue;
 
-    /// <summary>The last time its timer was set, how long it was, and how often in a row it was just as long.</summary>
+    /// <summary>The last randomized election timeout, and how many times in a row that value was drawn.</summary>
     public (TimeSpan Drawn, int Times) Timer { get; set; }
 
     public int Resets { get; set; }
@@ -115,90 +115,92 @@ internal sealed class NodeView(ClusterNode node)
 
     public ulong StateIndex { get; set; }
 
-    /// <summary>The stripe of its terms above the founding one; null before the first.</summary>
+    /// <summary>The stripe of the node's terms after the bootstrap term, or null before the first such term.</summary>
     public ulong? Stripe { get; set; }
 
     public bool HasCampaigned { get; set; }
 
-    /// <summary>How often it has left the lead because it is not in the roster.</summary>
+    /// <summary>How often the node has stepped down because it is not in the voter set.</summary>
     public int VainLeads { get; set; }
 
-    /// <summary>Terms in which an outsider asked that cannot win, while nobody may have led.</summary>
+    /// <summary>The terms of vote requests from non-voters, which cannot win, received while there may have been no leader.</summary>
     public HashSet<Term> Asked { get; } = [];
 
-    /// <summary>The greatest one of these while certainly nobody led: it has to be outrun.</summary>
+    /// <summary>The highest such term received while there was certainly no leader. The node's next candidacy must exceed it.</summary>
     public Term Outrun { get; set; }
 
     /// <summary>Terms in which this process has asked for votes.</summary>
     public HashSet<Term> Campaigns { get; } = [];
 
-    /// <summary>When the leader it follows was heard last, on the node's clock.</summary>
+    /// <summary>When the node last received a message from its leader, on the node's clock.</summary>
     public TimeSpan LeaderHeardAt { get; set; } = TimeSpan.MinValue;
 
     /// <summary>Its own candidacy or leadership; null as a follower.</summary>
     public Candidacy? Candidacy { get; set; }
 
-    /// <summary>Its catch-up, as others see it.</summary>
+    /// <summary>The externally visible state of the node's catch-up.</summary>
     public FetchBook Fetches { get; } = new();
 
-    /// <summary>Where the leader's entries end that it keeps while it catches up, and their size; null = not known.</summary>
+    /// <summary>The last index and size of the leader's entries that are buffered during catch-up, or null if unknown.</summary>
     public (ulong End, long Bytes)? Buffered { get; set; }
 
-    /// <summary>Who sent entries of which term in the current turn.</summary>
+    /// <summary>The leaders and terms whose entries arrived in the current turn.</summary>
     public List<(PeerId Leader, Term Term)> HeardFrom { get; } = [];
 
-    /// <summary>Which process sent entries of a term under a name last.</summary>
+    /// <summary>The incarnation that last sent entries, by peer id and term.</summary>
     public Dictionary<(PeerId Leader, Term Term), GroupMember> Senders { get; } = [];
 
-    /// <summary>Where the last entries of each leader and term end that came in the current turn.</summary>
+    /// <summary>The end index of the last entries received in the current turn, by leader and term.</summary>
     public Dictionary<(PeerId Leader, Term Term), ulong> Ends { get; } = [];
 
-    /// <summary>The greatest round heard from the leader of each term.</summary>
+    /// <summary>The highest round received from the leader of each term.</summary>
     public Dictionary<(PeerId Leader, Term Term), ulong> Rounds { get; } = [];
 
-    /// <summary>The greatest round it has heard since it accepted its leader; null = not known.</summary>
+    /// <summary>The highest round received since the node accepted its leader, or null if unknown.</summary>
     public ulong? HighestRound { get; set; }
 
-    /// <summary>The greatest committed index heard from the leader of each term.</summary>
+    /// <summary>The highest committed index received from the leader of each term.</summary>
     public Dictionary<(PeerId Leader, Term Term), ulong> Commits { get; } = [];
 
-    /// <summary>Peers whose bond gave way to one with a successor in the current turn; plain ones look the same.</summary>
+    /// <summary>
+    /// The peers whose restarted process replaced their bond in the current turn. Plain members have no incarnation to show this.
+    /// </summary>
     public HashSet<PeerId> Replaced { get; } = [];
 
-    /// <summary>Commands that reached it in the current turn, called here or forwarded, in order.</summary>
+    /// <summary>The local and forwarded commands that arrived in the current turn, in order.</summary>
     public List<string> Called { get; } = [];
 
-    /// <summary>How many commands each of these calls has.</summary>
+    /// <summary>The command counts of the calls in the current turn.</summary>
     public HashSet<int> CallSizes { get; } = [];
 
-    /// <summary>What it sent because of the current input.</summary>
+    /// <summary>The messages sent in response to the current input.</summary>
     public List<(PeerId? To, byte[] Message)> Outbox { get; } = [];
 
     public LogCursor Last => Log.Count == 0 ? LogCursor.Zero : new LogCursor(Log[^1].Term, new LogIndex((ulong)Log.Count));
 
-    /// <summary>The entries about the roster that are in the log.</summary>
+    /// <summary>The configuration entries in the log.</summary>
     public List<(ulong Index, ConfigEntry Entry)> Rosters { get; } = [];
 
-    /// <summary>Whether a bond with a peer is extended: both ends understand what trails a message.</summary>
+    /// <summary>Whether both sides of the bond with a peer support the .NET message extensions.</summary>
     public bool IsExtended(ClusterNode peer) => !Node.IsPlain && !peer.IsPlain;
 
     /// <summary>Whether the bond with a peer is plain.</summary>
     public bool IsPlainTo(PeerId peer) => Bonds.TryGetValue(peer, out var bond) && bond.Member.Incarnation == Incarnation.None;
 
-    /// <summary>A peer as this process knows it: on a plain bond without incarnation.</summary>
+    /// <summary>Returns a peer's member id as this node sees it. A plain bond carries no incarnation.</summary>
     public GroupMember Seen(ClusterNode peer) => IsExtended(peer) ? peer.Member : new GroupMember(peer.Peer, Incarnation.None);
 
     public bool IsBonded(GroupMember member) => Bonds.TryGetValue(member.PeerId, out var bond) && bond.Member == member;
 
-    /// <summary>Whether it follows this process in this term already.</summary>
+    /// <summary>Whether the node already follows the given leader in the given term.</summary>
     public bool Follows(ClusterNode leader, Term term) =>
         Role == RaftRole.Follower && Leader is not null && Accepted == Seen(leader) && Term == term;
 
-    /// <summary>Whether it leads, or follows another process.</summary>
+    /// <summary>Whether the node is a leader, or follows a leader other than the given one.</summary>
     public bool HasOther(ClusterNode leader) =>
         Role == RaftRole.Leader || (Role == RaftRole.Follower && Leader is not null && Accepted != Seen(leader));
 
-    /// <summary>Whether this one leads a term in which it leads, or follows another process.</summary>
+    /// <summary>Whether the given leader claims a term in which the node already has a different leader.</summary>
     public bool IsRival(ClusterNode leader, Term term) => Term == term && HasOther(leader);
 
     public bool IsPresent(GroupMember member) => member == Node.Member || IsBonded(member);
@@ -217,14 +219,14 @@ internal sealed class NodeView(ClusterNode node)
             Rosters.Add(((ulong)Log.Count, roster!));
     }
 
-    /// <summary>The roster of the last roster entry at or below an index, and where it is; null before the founding.</summary>
+    /// <summary>Returns the voter set and index of the last configuration entry at or below an index, or null before bootstrap.</summary>
     public (VoterSet VoterSet, ulong Index)? RosterAt(ulong index)
     {
         var at = Rosters.FindLastIndex(r => r.Index <= index);
         return at < 0 ? null : (Rosters[at].Entry.VoterSet, Rosters[at].Index);
     }
 
-    /// <summary>The bond with another process is there, or in the place of one with its predecessor.</summary>
+    /// <summary>Records a new bond, which replaces any bond with the peer's previous process.</summary>
     public void Bond(ClusterNode peer)
     {
         if (Bonds.ContainsKey(peer.Peer))
@@ -247,14 +249,14 @@ internal sealed class NodeView(ClusterNode node)
         foreach (var key in Ends.Keys.Where(k => k.Leader == peer).ToArray())
             Ends.Remove(key);
 
-        // Another process of the name may lead the same term, and have less.
+        // A restarted process with this peer id may lead the same term with a lower committed index.
         foreach (var key in Commits.Keys.Where(k => k.Leader == peer).ToArray())
             Commits.Remove(key);
         if (peer == Leader)
             LeaderHeardAt = TimeSpan.MinValue;
         Candidacy?.Committee.Remove(gone.Member);
         foreach (var read in Candidacy?.Reads.Keys.Where(r => r.Asker == peer).ToArray() ?? [])
-            Candidacy!.Reads.Remove(read);   // there is one where keys were found
+            Candidacy!.Reads.Remove(read);   // not null, because keys were found
         if (RosterAt(ulong.MaxValue)?.VoterSet.Contains(gone.Member) == true)
         {
             Losses[gone.Member] = (Node.Now, hasDeparted);
@@ -264,7 +266,7 @@ internal sealed class NodeView(ClusterNode node)
         ForgetAnswers(gone.Member);
     }
 
-    /// <summary>Who was removed for good while it was away has to answer again before it counts.</summary>
+    /// <summary>Discards the responses of absent members whose removal has just committed. They must respond again to be counted.</summary>
     public void ForgetRemoved(ulong committed)
     {
         foreach ((var index, var entry) in Rosters)
@@ -281,7 +283,7 @@ internal sealed class NodeView(ClusterNode node)
     }
 }
 
-/// <summary>One term in which a process asked for votes, and led if it got them: what others told it.</summary>
+/// <summary>The responses that a process received in one term, as candidate and then as leader.</summary>
 internal sealed class Candidacy(Term term, GroupMember self, IEnumerable<GroupMember> bonded)
 {
     public Term Term { get; } = term;
@@ -297,19 +299,19 @@ internal sealed class Candidacy(Term term, GroupMember self, IEnumerable<GroupMe
 
     public TimeSpan ElectedAt { get; set; }
 
-    /// <summary>Whether it has led without a bond: its heartbeats do not show then.</summary>
+    /// <summary>Whether the leader was ever without bonds, when its heartbeats cannot be observed.</summary>
     public bool WasAlone { get; set; }
 
     /// <summary>The step at which an entry of its own term was committed first.</summary>
     public long? SettledAt { get; set; }
 
-    /// <summary>Majority: forwarded reads it has taken: the step, and the time on its clock.</summary>
+    /// <summary>Majority: the step and local time at which the leader accepted each forwarded read.</summary>
     public Dictionary<(PeerId Asker, ulong Request), (long Step, TimeSpan At)> Reads { get; } = [];
 
-    /// <summary>Available: who counts, and what each has acknowledged.</summary>
+    /// <summary>Available: the members that count toward the quorum, and the index that each has acknowledged.</summary>
     public Dictionary<GroupMember, ulong> Committee { get; } = [];
 
-    /// <summary>Majority: what each process has acknowledged, counted or not.</summary>
+    /// <summary>Majority: the index that each process has acknowledged, including non-voters.</summary>
     public Dictionary<GroupMember, ulong> Acknowledged { get; } = [];
 
     /// <summary>When each process answered last.</summary>

@@ -7,15 +7,15 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-// Calls and queries: how they end, why, and what is served to others.
+// Checks the outcomes of commands and queries, and the responses sent to other members.
 internal sealed partial class RaftOracle
 {
     private const int LeaderRequests = 2;
 
-    // What was forwarded and is not acknowledged: to whom, by whom, which call.
+    // Forwarded commands that are not yet acknowledged, by receiver, sender and request id.
     private readonly Dictionary<(ClusterNode Node, PeerId Asker, ulong Request), string[]> _forwardedCommands = [];
 
-    // When a node has got something last that its calls may have waited behind: entries, or an answer.
+    // When each node last received entries or a response. Such progress extends the timeouts of its calls.
     private readonly Dictionary<ClusterNode, TimeSpan> _movedAt = [];
 
     private void NoteForward(NodeView view, ClusterNode from, ForwardMessage? message)
@@ -61,7 +61,7 @@ internal sealed partial class RaftOracle
         }
     }
 
-    // Who cannot serve a call says so at once, and why.
+    // A node that cannot accept a command must fail it immediately, with the correct reason.
     private static void CheckSubmitted(NodeView view, in ClusterInput input)
     {
         OfflineReason? expected = null;
@@ -110,7 +110,7 @@ internal sealed partial class RaftOracle
         }
     }
 
-    // An answer is the state at its position.
+    // A query result must equal the state at the position that it reports.
     private void CheckResult(NodeView view, ReadOnlyMemory<byte> result, LogIndex position)
     {
         Require(position.Value <= view.Node.Core.Committed.Index.Value, "CALL", view, $"answers with the state at {position}");
@@ -145,7 +145,7 @@ internal sealed partial class RaftOracle
     private static bool HasForwarded(NodeView view, Predicate<ForwardMessage> isIt) => view.Outbox.Any(
         o => (RaftMessageKind)o.Message[0] == RaftMessageKind.Forward && ForwardMessage.Read(o.Message, true) is { } message && isIt(message));
 
-    // What is said to followers about their calls (from CheckOutbox).
+    // Checks the leader's responses to forwarded calls. Called from CheckOutbox.
     private void CheckForwardAnswer(NodeView view, PeerId to, byte[] message)
     {
         switch (ForwardMessage.Read(message, true))

@@ -8,7 +8,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-// Whom a member that catches up asks for what, and what it keeps meanwhile.
+// Checks the fetch requests and the buffering of a member during catch-up.
 internal sealed partial class RaftOracle
 {
     private static void NoteReplay(NodeView view, PeerId from, byte[] message)
@@ -24,7 +24,7 @@ internal sealed partial class RaftOracle
         }
     }
 
-    // A request is answered at once, with all there is of it that fits into an answer.
+    // A request must be answered immediately, with as many of the requested entries as fit in one response.
     private static void CheckServing(NodeView view, ClusterNode from, byte[] message)
     {
         ReplayMessage[] answers = [.. view.Outbox.Where(o => o.To == from.Peer).Select(o => ReplayOf(o.Message)).OfType<ReplayMessage>()];
@@ -47,7 +47,8 @@ internal sealed partial class RaftOracle
         }
     }
 
-    // A plain member gets all that it asked for, whatever its size, or has to wait: what is shorter or empty stops it for ever.
+    // A plain (Rust-compatible) member must get the whole range, whatever its size, or no response. A short or empty response stalls it
+    // permanently.
     private static void CheckServingPlain(NodeView view, ClusterNode from, LogRange asked, ReplayMessage[] answers)
     {
         var has = view.Role == RaftRole.Leader ? (ulong)view.Kept : view.Online ? view.Committed.Index.Value : 0;
@@ -109,13 +110,13 @@ internal sealed partial class RaftOracle
             view.Fetches.Asked(peer, now);
         }
 
-        // Who has nothing asks again soon; who does not answer is asked anew, and whose bond is gone owes nothing.
+        // A catch-up must not stay idle. It must send a new request soon after an empty response, a timeout or a closed bond.
         var idle = view.Fetches.IdleFor(now, view.Node.Settings.ReplayFetchTimeout);
         Require(input.Kind != InputKind.Timer || idle <= AskAgain, "CATCH-UP", view, $"has asked nobody for {idle}, and is behind");
         CheckBuffered(view, input, inputs);
     }
 
-    // What the leader says meanwhile is kept as long as it is contiguous and there is room; then it begins anew.
+    // The leader's new entries are buffered while they are contiguous and within the size limit. Otherwise the buffer restarts.
     private static void CheckBuffered(NodeView view, in ClusterInput input, int inputs)
     {
         if (view.Node.Core.CatchUp is not LogReplayCatchUp replay)
@@ -136,7 +137,7 @@ internal sealed partial class RaftOracle
         if (!isRunning || view.Buffered is not null)
         {
             var fits = isRunning && view.Buffered is { } kept && kept.End == entries.Previous.Index.Value && kept.Bytes + size <= most;
-            var expected = fits ? view.Buffered!.Value.Bytes + size : size <= most ? size : 0;   // it fits behind something
+            var expected = fits ? view.Buffered!.Value.Bytes + size : size <= most ? size : 0;   // not null if fits is true
             Require(BytesBufferedBy(replay) == expected, "CATCH-UP", view, $"keeps {BytesBufferedBy(replay)} bytes of its leader, not {expected}");
         }
 

@@ -6,14 +6,14 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-// What has to be done, not only what must not be.
+// Liveness checks: the actions that a node is required to take.
 internal sealed partial class RaftOracle
 {
-    // Whose founding a command of term 1 belongs to; clients of groups that do not know each other may write the same.
+    // The lineages that contain each term-1 command. Clients of separately bootstrapped groups may submit identical commands.
     private readonly Dictionary<string, HashSet<UniqueId>> _foundings = [];
     private bool _hasSharedCommands;
 
-    // Below that not every call fits into one message.
+    // With a size limit below this, a call may not fit in one message.
     private const int SmallMessage = 1024;
 
     private void CheckDuties(NodeView view, in ClusterInput input, int inputs)
@@ -53,12 +53,12 @@ internal sealed partial class RaftOracle
                 "begins a catch-up and asks nobody what there is");
     }
 
-    // A new bond may have what is missing.
+    // A newly bonded peer may have the missing entries.
     private static void CheckNewSource(NodeView view, PeerId peer) =>
         Require(view.Outbox.Any(o => o.To == peer && ReplayOf(o.Message) is Mosaik.Groups.Protocol.Sync.ReplayMessage.AvailabilityRequest), "serving", view,
             "catches up and does not ask a new member what it has");
 
-    // Its leader is told how far the log is its own now, and what is committed up to there is committed here.
+    // After a catch-up, the follower must report its match index and commit what the leader has committed up to that index.
     private static void CheckCaughtUp(NodeView view, PeerId leader)
     {
         AppendEntriesResponse? told = null;
@@ -75,7 +75,7 @@ internal sealed partial class RaftOracle
         Require(core.Committed.Index.Value >= committed, "CATCH-UP", view, $"has caught up and does not commit {committed}");
     }
 
-    // What is committed when a heartbeat is due is what a spare voter has to have at the next one.
+    // A standby voter is caught up if it has the entries that were committed at the previous heartbeat.
     private static void NoteHeartbeat(NodeView view)
     {
         var isDue = view.Bonds.Count == 0 || view.Node.Now >= view.BroadcastAt + view.Node.Settings.HeartbeatInterval;
@@ -109,7 +109,7 @@ internal sealed partial class RaftOracle
             led.WasAlone = true;
     }
 
-    // What a leader appends it sends, to everybody and at once, and what it commits it announces.
+    // A leader must immediately broadcast the entries that it appends, and announce its committed index.
     private static void CheckReplication(NodeView view)
     {
         if (view.Bonds.Count == 0)
@@ -146,14 +146,14 @@ internal sealed partial class RaftOracle
             $"sends {entries.Entries.Size} bytes of entries in one message");
     }
 
-    // A leader appends everything that reaches it, once and in the order in which it came.
+    // A leader must append every submitted command exactly once, in arrival order.
     private void CheckOrder(NodeView view)
     {
         var term = view.Node.Core.Term;
         string[] appended = [.. view.Log.Skip(view.Kept).Where(e => e.Term == term).Select(CommandOf).OfType<string>()];
         if (view.Role != RaftRole.Leader || view.Term != term)
         {
-            // Elected in this turn: what came before was turned away.
+            // The node was elected in this turn, and rejected the commands that arrived before that.
             Require(appended.All(view.Called.Contains), "ORDER", view, $"appends [{string.Join(',', appended)}], which came in another term");
             return;
         }
@@ -175,7 +175,7 @@ internal sealed partial class RaftOracle
             view.CallSizes.Add(view.Called.Count - before);
     }
 
-    // A leader commits what it can.
+    // A leader must commit every entry that it safely can.
     private void CheckCommitDuty(NodeView view, Candidacy led)
     {
         var node = view.Node;
@@ -202,7 +202,7 @@ internal sealed partial class RaftOracle
             Require(node.Core.Committed.Index.Value >= indices[0], "COMMIT", view, $"does not commit {indices[0]}, which everybody has");
     }
 
-    // Whose founding the entries of term 1 are.
+    // Checks the node's lineage, which identifies the bootstrap that its term-1 entries belong to.
     private void CheckLineage(NodeView view)
     {
         if (isMajority)
@@ -214,8 +214,8 @@ internal sealed partial class RaftOracle
             view.IsFoundingUnknown = core.IsCatchingUp || view.IsCatchingUp;
         view.IsFoundingUnknown |= view.IsCatchingUp && core.BootstrapLineage is null;
 
-        // A catch-up learns it when it is complete, if its leader knows it; one that ends before leaves it unknown. Who sends no
-        // extension block says nothing of it.
+        // A catch-up learns the lineage on completion, if the leader knows it. An aborted catch-up leaves it unknown. Plain members do not
+        // send it.
         var isTrue = core.BootstrapLineage is { } said ? foundings?.Contains(said) == true : foundings is null;
         var isRight = isFounder ? core.BootstrapLineage == Lineage.Of(view.Node.Member)
             : isTrue || ((view.IsFoundingUnknown || HasPlain) && core.BootstrapLineage is null);
@@ -224,12 +224,12 @@ internal sealed partial class RaftOracle
         Require(isRight, "founding", view, "is mistaken about whose founding its entries of term 1 are");
     }
 
-    // The foundings that all entries of term 1 of a log can belong to; null when there are none.
+    // Returns the lineages that are consistent with all term-1 entries of a log, or null if it has no such entries.
     private HashSet<UniqueId>? FoundingsOf(NodeView view)
     {
         if (isMajority || view.Log.Count == 0 || view.Log[0].Term != Term.One)
             return null;
-        HashSet<UniqueId> all = [.. _foundings.GetValueOrDefault(CommandOf(view.Log[0])!, [])];   // commands only in Available
+        HashSet<UniqueId> all = [.. _foundings.GetValueOrDefault(CommandOf(view.Log[0])!, [])];   // in Available, every entry is a command
         for (var i = 1; _hasSharedCommands && i < view.Log.Count && view.Log[i].Term == Term.One; i++)
             all.IntersectWith(_foundings.GetValueOrDefault(CommandOf(view.Log[i])!, []));
         return all;

@@ -4,13 +4,13 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-// Calls end as soon as they can, not only some day.
+// Checks that calls complete as soon as possible, not just eventually.
 internal sealed partial class RaftOracle
 {
-    // Calls that were sent to a leader: by whom and under which id.
+    // The tokens of forwarded calls, by sender and request id.
     private readonly Dictionary<(ClusterNode Node, ulong Request), ulong> _requests = [];
 
-    // Executes whose entries have a place.
+    // The Execute calls whose entries have been assigned log indexes.
     private readonly HashSet<ulong> _placed = [];
 
     private void CheckEndings(NodeView view, in ClusterInput input, int inputs)
@@ -66,7 +66,7 @@ internal sealed partial class RaftOracle
         input.Kind == InputKind.Message && (RaftMessageKind)input.Message![0] == RaftMessageKind.Forward
             ? ForwardMessage.Read(input.Message, true) : null;
 
-    // What the leader says of a call is passed on to its caller.
+    // The leader's response to a forwarded call must reach the caller.
     private void CheckAnswered(NodeView view, ForwardMessage? message)
     {
         var node = view.Node;
@@ -85,7 +85,7 @@ internal sealed partial class RaftOracle
         }
     }
 
-    /// <summary>A call that its leader has not acknowledged, and how many commands it has; null when there is none.</summary>
+    /// <summary>Returns the request id and command count of an unacknowledged forwarded Feed call, or null if there is none.</summary>
     public (ulong Id, int Count)? AnyRequest(ClusterNode node)
     {
         foreach (((var caller, var id), var token) in _requests)
@@ -102,7 +102,7 @@ internal sealed partial class RaftOracle
         return null;
     }
 
-    // Those that have just ended are still among them.
+    // Also finds calls that completed in the current turn.
     private OpenCall? OpenRequest(ClusterNode node, ulong request)
     {
         if (!_requests.Remove((node, request), out var token))
@@ -161,7 +161,7 @@ internal sealed partial class RaftOracle
         }
     }
 
-    // By a round of a later step; that of the same step may have begun before.
+    // Only a round of a later step confirms a read. A round of the same step may have started before the read.
     private static bool IsConfirmed(NodeView view, Candidacy led, long after)
     {
         if (view.RosterAt(ulong.MaxValue) is not { } inForce)

@@ -5,7 +5,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-// What a person can read in the log.
+// Checks the events that the core reports for logging.
 internal sealed partial class RaftOracle
 {
     private static readonly TimeSpan WarningInterval = TimeSpan.FromSeconds(30);
@@ -54,7 +54,7 @@ internal sealed partial class RaftOracle
             CheckRefusals(view, input, told);
     }
 
-    // Who is not followed, and why.
+    // A node must report a leader that it rejects, and a rival leader of its term.
     private void CheckRefusals(NodeView view, in ClusterInput input, RaftEvent[] told)
     {
         if (input.Kind != InputKind.Message || (RaftMessageKind)input.Message![0] != RaftMessageKind.AppendEntries
@@ -66,7 +66,7 @@ internal sealed partial class RaftOracle
         Require(told.OfType<RaftEvent.RivalLeader>().Any() == isRival, "EVENT", view, $"sees that {input.From.Name} is a rival and does not report it");
     }
 
-    // Too few and too many: told every 30 s while it is so.
+    // A lost quorum and too many voters must be reported every 30 s while the condition lasts.
     private void CheckWarnings(NodeView view, in ClusterInput input, RaftEvent[] told)
     {
         var node = view.Node;

@@ -11,7 +11,7 @@ internal sealed partial class RaftOracle
     private readonly Dictionary<(ulong Index, Term Term, UniqueId? Lineage), (LogEntry Entry, Term Previous)> _entries = [];
     private readonly Dictionary<ulong, (LogEntry Entry, Term CommittedIn)> _committed = [];
 
-    // Majority: the greatest index anybody has committed.
+    // Majority: the highest index that any node has committed.
     private ulong _greatestCommitted;
 
     private void CheckLog(NodeView view)
@@ -50,9 +50,9 @@ internal sealed partial class RaftOracle
         var stillLeads = view.Role == RaftRole.Leader && node.Core.Role == RaftRole.Leader && node.Core.Term == view.Term;
         Require(!stillLeads, "leaders-log", view, $"changes its own log at {at} while it leads");
 
-        // Where it is not known whose founding they are, entries behind those that were compared go too.
+        // If the lineage is unknown, entries after the compared range are truncated too.
         var isComparable = isMajority || view.Log[0].Term != Term.One || (view.Founding is not null && !HasPlain);
-        // Another entry in its place is that of a leader of an earlier term, heard in the same turn.
+        // If the entry was replaced, the replacement came from the leader of an earlier term in the same turn.
         isComparable &= at > node.Core.LogPosition.Index.Value;
         if (isComparable && LeaderOf(view, node.Core.Leader) is { } leader && at <= (ulong)leader.Log.Count
             && (isMajority || view.Log[0].Term != Term.One || view.Founding == leader.Node.Core.BootstrapLineage))
@@ -69,7 +69,7 @@ internal sealed partial class RaftOracle
         History.Reverted(node, at);
     }
 
-    // What is taken back is what the leader does not have, and it is told completely.
+    // A rollback may remove only entries that the leader lacks, and must report all of them.
     private void CheckDivergence(NodeView view, RaftDivergence told)
     {
         var kept = (int)told.To.Index.Value;
@@ -111,8 +111,7 @@ internal sealed partial class RaftOracle
                 $"has another entry than others at {index} of term {entry.Term}");
     }
 
-    // Over a plain bond there is no incarnation: what a peer founds after a restart bears the name of what it founded
-    // before.
+    // A plain bond carries no incarnation, so a peer that bootstraps again after a restart reuses its earlier lineage.
     private bool IsOfPlain(UniqueId lineage) =>
         HasPlain && cluster.Nodes.Any(node => Lineage.Of(new GroupMember(node.Peer, Incarnation.None)) == lineage);
 
@@ -126,7 +125,7 @@ internal sealed partial class RaftOracle
             Require(committed >= node.Divergences[^1].To.Index.Value, "commits-stay", view, $"takes back more than it says, to {committed}");
         if (node.Core.State == RaftState.Diverged)
         {
-            // Its machine has what it had, and that is what it says.
+            // A diverged node must keep its log and committed index unchanged, and stay offline.
             var isSame = !view.HasDiverged || (!view.IsTruncated && view.Kept == view.Log.Count && view.Divergences == node.Divergences.Count);
             Require(isSame && committed == view.Committed.Index.Value && !node.Core.Online, "DIVERGED", view, "cannot be rebuilt and goes on");
             return;
@@ -162,7 +161,7 @@ internal sealed partial class RaftOracle
             $"commits {committed} of term {view.Log[(int)committed - 1].Term} by counting");
         if (isMajority)
         {
-            // One input may commit a change of the roster and propose the next one.
+            // One input may commit a voter set change and propose the next one.
             var isCommitted = false;
             for (var end = (ulong)view.Log.Count; !isCommitted && view.RosterAt(end) is { } roster; end = roster.Index - 1)
             {
@@ -199,7 +198,7 @@ internal sealed partial class RaftOracle
         }
     }
 
-    // Everything committed in an earlier term is in the log of a leader.
+    // Leader Completeness: a leader's log contains every entry committed in an earlier term.
     private void CheckCompleteness(NodeView view, Term term)
     {
         for (ulong i = 1; i <= _greatestCommitted; i++)

@@ -6,13 +6,13 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-// What is said and answered.
+// Checks outgoing messages and the responses to incoming ones.
 internal sealed partial class RaftOracle
 {
     // When forwarded reads arrived.
     private readonly Dictionary<(ClusterNode Node, PeerId Asker, ulong Request), long> _forwarded = [];
 
-    // Which process asked.
+    // The incarnation that sent each forwarded read.
     private readonly Dictionary<(ClusterNode Node, PeerId Asker, ulong Request), GroupMember> _askers = [];
 
     private void TakeAcknowledgement(NodeView view, Candidacy led, ClusterNode from, in AppendEntriesResponse response)
@@ -57,7 +57,7 @@ internal sealed partial class RaftOracle
         }
     }
 
-    // Whoever hears of a greater term takes it.
+    // A node must adopt any higher term that it sees.
     private static void CheckTold(NodeView view, Term term) =>
         Require(view.Node.Core.Term >= term, "TERM", view, $"hears of term {term} and stays in its own");
 
@@ -121,7 +121,7 @@ internal sealed partial class RaftOracle
                 $"answers round {told.Tail.Round}, not {view.HighestRound ?? round}");
     }
 
-    // Answers are cumulative: who is online at the end of a turn has told its leader all that came in it.
+    // Acknowledgements are cumulative: a follower that is online after a turn must have acknowledged all entries of that turn.
     private static void CheckTurn(NodeView view, int inputs)
     {
         var core = view.Node.Core;
@@ -131,7 +131,7 @@ internal sealed partial class RaftOracle
             || !view.Ends.TryGetValue((leader, core.Term), out var end))
             return;
 
-        // Another process of the same name is a rival.
+        // Another incarnation with the leader's peer id is a rival leader.
         var isSame = view.Role == RaftRole.Follower && view.Leader == leader && view.Term == core.Term;
         if (isSame && view.Senders[(leader, core.Term)] != view.Accepted)
             return;
@@ -156,7 +156,7 @@ internal sealed partial class RaftOracle
             view.Rounds[(from.Peer, entries.Term)] = Math.Max(round, view.Rounds.GetValueOrDefault((from.Peer, entries.Term)));
     }
 
-    // Whose log is the leader's up to the place where the entries go follows it at once.
+    // A follower whose log matches the leader's at the previous index must be online immediately.
     private void CheckConsistent(NodeView view, ClusterNode from, in AppendEntries entries)
     {
         var previous = (int)entries.Previous.Index.Value;
@@ -186,7 +186,7 @@ internal sealed partial class RaftOracle
     {
         foreach ((var to, var message) in view.Outbox)
         {
-            // It has not said anything yet; what its predecessor is owed would count for it.
+            // A restarted peer has sent nothing yet, so it must not receive responses that were meant for its previous process.
             if (to is { } successor && view.Replaced.Contains(successor))
                 Require((RaftMessageKind)message[0] is RaftMessageKind.AppendEntries or RaftMessageKind.StateSync, "ANSWER", view,
                     $"sends the successor of {successor} an answer to what that one has said");
@@ -215,7 +215,7 @@ internal sealed partial class RaftOracle
         CheckReplay(view);
     }
 
-    // A candidate asks everybody, with the end of its log.
+    // A candidate must broadcast its vote request with its last log position.
     private static void CheckRequest(NodeView view, PeerId? to, in RequestVote request)
     {
         Require(to is null && request.Candidate == view.Node.Peer, "CAMPAIGN", view, "does not ask everybody for itself");
@@ -225,7 +225,7 @@ internal sealed partial class RaftOracle
         Require(request.Last == last, "CAMPAIGN", view, $"campaigns with the log {request.Last}, it has {last}");
     }
 
-    // What is acknowledged is in the log, and is what the leader has there.
+    // Acknowledged entries must be in the log and match the leader's.
     private void CheckVerified(NodeView view, PeerId? to, in AppendEntriesResponse response)
     {
         if (to is not { } leading)
@@ -262,7 +262,7 @@ internal sealed partial class RaftOracle
         Require(entries.LeaderCommit <= view.Node.Core.Committed.Index, "COMMIT", view, $"announces {entries.LeaderCommit} as committed");
     }
 
-    // The leader serves all it has, others what is committed; who is not online serves nothing. Plain members are offered it in parts.
+    // A leader offers its whole log, a follower its committed entries, and an offline node nothing. Plain members may be offered a prefix.
     private static void CheckAvailability(NodeView view, LogRange range, bool isPlain)
     {
         var core = view.Node.Core;
@@ -270,7 +270,7 @@ internal sealed partial class RaftOracle
             return;
         var expected = core.Role == RaftRole.Leader ? (ulong)view.Log.Count : core.Online ? core.Committed.Index.Value : 0;
 
-        // A leader may append a change of the roster in the same turn, behind its answer.
+        // A leader may append a voter set change after its response, in the same turn.
         var isBefore = core.Role == RaftRole.Leader && range.End.Value == (ulong)view.Kept;
         Require(range.End.Value == expected || isBefore || (isPlain && range.End.Value < expected), "serving", view, $"offers up to {range.End}, not {expected}");
     }
@@ -291,7 +291,7 @@ internal sealed partial class RaftOracle
         return quorum == TimeSpan.MaxValue ? quorum : quorum + view.Node.Settings.ElectionTimeout;
     }
 
-    // A leader whom no quorum answers any more steps down; a leader that is alone is not asked in Available.
+    // CheckQuorum: a Majority leader must step down when no quorum responds. This does not apply to Available.
     private void CheckLeader(NodeView view, in ClusterInput input, int inputs)
     {
         var gaveUp = isMajority && inputs == 1 && input.Kind == InputKind.Timer && view.Role == RaftRole.Leader

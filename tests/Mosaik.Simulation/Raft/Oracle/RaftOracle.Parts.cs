@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-// Parts that meet: where both have committed what the other lacks, the larger one goes on.
+// Merging after a partition: if each side has committed entries that the other lacks, the larger side wins.
 internal sealed partial class RaftOracle
 {
     private const int NamedTerms = 8;
@@ -19,7 +19,9 @@ internal sealed partial class RaftOracle
             .Reverse().DistinctBy(static c => c.Term).Take(NamedTerms),
     ];
 
-    /// <summary>Above 0: the sender's part is to go on; below 0: that of the receiver; 0: the logs decide.</summary>
+    /// <summary>
+    /// Returns a positive value if the sender's side wins, a negative value if the receiver's side wins, and 0 if the logs decide.
+    /// </summary>
     private int Precedence(NodeView view, PartitionSide? part, UniqueId? lineage)
     {
         if (isMajority || view.HasMetPlain || part is null || view.Committed.Index.IsZero)
@@ -33,7 +35,7 @@ internal sealed partial class RaftOracle
             && (ends.All(e => e.Term > entry.Term) || ends.FirstOrDefault(e => e.Term == entry.Term).Index >= entry.Index);
     }
 
-    // Said exactly while a bond is new, and true.
+    // A node must describe its side accurately, and only while it has a recently created bond.
     private void CheckPart(NodeView view, PartitionSide? part, LogIndex committed)
     {
         if (view.Inputs > 1 || view.IsTruncated)

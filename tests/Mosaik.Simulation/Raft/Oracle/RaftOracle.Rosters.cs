@@ -3,10 +3,10 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-// Rosters and the replacement of lost voters.
+// Checks voter sets and the replacement of lost voters.
 internal sealed partial class RaftOracle
 {
-    // What a node says of its rosters is what its log says.
+    // The voter sets that a node publishes must match its log.
     private void CheckRosters(NodeView view)
     {
         var core = view.Node.Core;
@@ -27,10 +27,11 @@ internal sealed partial class RaftOracle
     private static bool IsList(IReadOnlyList<GroupMember> list, VoterSet? roster) =>
         roster is null ? list.Count == 0 : list.SequenceEqual(roster.Members);
 
-    // Rosters differ by one member; at most one change is under way, proposed behind a committed entry of the own term.
+    // Consecutive voter sets differ by one member. At most one change is pending, and a leader proposes it only after committing an entry
+    // of its own term.
     private void CheckRoster(NodeView view, ulong index)
     {
-        (var now, _) = view.RosterAt(index)!.Value;   // it was just taken in
+        (var now, _) = view.RosterAt(index)!.Value;   // the entry was just appended
         var n = view.Node.Settings.Voters;
         if (view.RosterAt(index - 1) is not { } before)
         {
@@ -60,7 +61,7 @@ internal sealed partial class RaftOracle
 
     private static int QuorumOf(VoterSet roster) => (roster.Members.Length / 2) + 1;
 
-    // Somebody is lost, and who is added is a voter, there, outside and caught up.
+    // An addition requires a lost voter. The added member must be a bonded, caught-up standby voter.
     private static void CheckAddition(NodeView view, VoterSet before, GroupMember added)
     {
         GroupMember[] lost = [.. before.Members.Where(m => RankOf(view, m) is not null)];
@@ -88,7 +89,7 @@ internal sealed partial class RaftOracle
         return IsSpare(view, roster, member) && view.Candidacy!.Acknowledged.GetValueOrDefault(member) >= least;
     }
 
-    // Lost ones by rank; else, if all are there, the one added last.
+    // Lost voters are removed in rank order. If all voters are present, the most recently added voter is removed.
     private static void CheckRemoval(NodeView view, (VoterSet VoterSet, ulong Index) before, ulong at, GroupMember gone)
     {
         view.Removals[(at, view.Node.Core.Term)] = RankOf(view, gone) is { } lost ? (VoterRemoval)lost.Rank : VoterRemoval.Surplus;
@@ -105,7 +106,7 @@ internal sealed partial class RaftOracle
         Require(gone == last, "REPLACE", view, $"removes {gone}, not {last}, which was added last");
     }
 
-    // Superseded before departed before absent, the longest first; null = not lost.
+    // The removal order: superseded voters, then departed, then absent (longest absence first). Null if the voter is not lost.
     private static (int Rank, TimeSpan Since)? RankOf(NodeView view, GroupMember member)
     {
         if (view.IsPresent(member))
@@ -120,7 +121,7 @@ internal sealed partial class RaftOracle
         return delay >= TimeSpan.Zero && view.Node.Now - since >= delay ? (2, since) : null;
     }
 
-    // What is due is proposed at once.
+    // A leader must propose a change as soon as it is due.
     private void CheckReplacementDue(NodeView view)
     {
         var core = view.Node.Core;

@@ -5,15 +5,15 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-// When what is due.
+// Checks the election, heartbeat and catch-up timers.
 internal sealed partial class RaftOracle
 {
-    // Reluctant, and outside of the roster.
+    // The timeout factor of a node that is both Reluctant and outside the voter set.
     private const int MostFactor = 9;
     private const int OutsiderFactor = 3;
     private const int MostVainLeads = 4;
 
-    // Who has lost a plain leader while it caught up leaves it to the others to campaign.
+    // A node that loses a plain (Rust-compatible) leader during catch-up waits longer, so that others campaign first.
     private const int PatienceWithPlain = 32;
     private const int LeastPatience = 4;
     private static readonly TimeSpan AskAgain = TimeSpan.FromMilliseconds(500);
@@ -62,7 +62,7 @@ internal sealed partial class RaftOracle
                 $"has not caught up with {input.From.Name} and campaigns against it");
     }
 
-    // Who catches up waits for a leader whose answer is still arriving.
+    // During catch-up, a partially received response from the leader resets the election timer.
     private static void CheckSign(NodeView view, PeerId from)
     {
         var core = view.Node.Core;
@@ -89,7 +89,7 @@ internal sealed partial class RaftOracle
             && (core.Role == RaftRole.Follower || (behind.IsSilent && core.Role == RaftRole.Candidate)) && MayCampaign(view);
         if (isReset)
         {
-            // Who is outside of the roster waits longer; entries that change it come after the timer is set.
+            // A node outside the voter set waits longer. Entries that change the set are appended after the timer is reset.
             var isOutside = view.Kept == view.Log.Count && !view.IsTruncated && IsOutside(view);
             var least = settings.ElectionTimeout * factor * (isOutside ? OutsiderFactor : 1);
             Require(core.ElectionDeadline >= node.Now + least, "TIMER", view,
@@ -105,7 +105,7 @@ internal sealed partial class RaftOracle
             Require(!isHastened, "TIMER", view, $"campaigns sooner because of {kind}");
         }
 
-        // The candidate should not win, so this one had better begin soon.
+        // The candidate's log is behind, so this node should start its own election soon.
         if (isBehind)
         {
             var jitter = settings.ElectionTimeoutJitter > LeastCorrection ? settings.ElectionTimeoutJitter : LeastCorrection;
@@ -120,10 +120,10 @@ internal sealed partial class RaftOracle
     private static bool IsOutside(NodeView view) =>
         view.RosterAt(ulong.MaxValue) is { } inForce && !inForce.VoterSet.Contains(view.Node.Member);
 
-    // How many times longer one may wait: an outsider that has left the lead before, a member of a mixed group.
+    // The extra timeout factor of a non-voter that has stepped down before, or of a member of a group with plain members.
     private int Patience(NodeView view) => HasPlain ? PatienceWithPlain : 1 << Math.Min(view.VainLeads, MostVainLeads);
 
-    // Timers that are equally long collide again and again.
+    // Election timeouts must be randomized, or elections would collide repeatedly.
     private static void CheckDrawn(NodeView view, TimeSpan first)
     {
         const int Suspicious = 8;
@@ -134,7 +134,7 @@ internal sealed partial class RaftOracle
         Require(view.Timer.Times < Suspicious, "TIMER", view, $"draws {drawn} for the {Suspicious}th time in a row");
     }
 
-    // What serves on may have stepped down without a word: only a leader sends entries.
+    // A peer that still serves the catch-up may have stepped down. Only a recent AppendEntries proves that it leads.
     private static bool IsTrusted(NodeView view) => view.LeaderHeardAt != TimeSpan.MinValue
         && view.Node.Now < view.LeaderHeardAt + view.Node.Settings.ReplayFetchTimeout;
 

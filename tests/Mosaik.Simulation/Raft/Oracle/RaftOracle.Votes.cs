@@ -13,7 +13,7 @@ internal sealed partial class RaftOracle
 
     private ExpectedVote? _expected;
 
-    // What a message changes in the oracle's books, and what it has to be answered with.
+    // Updates the oracle's model for an incoming message, and computes the expected vote.
     private void Receiving(NodeView view, ClusterNode from, byte[] message)
     {
         _expected = null;
@@ -129,7 +129,8 @@ internal sealed partial class RaftOracle
         };
     }
 
-    // It is not answered. Where nobody leads it is outrun, for it takes the votes of others in every term in which it asks first.
+    // The request of a lagging non-voter gets no response. If there is no leader, this node must campaign in a higher term, because the
+    // non-voter uses up other members' votes in every term in which it asks first.
     private ExpectedVote ExpectOutrun(NodeView view, Term asked)
     {
         var isBefore = view.Role == RaftRole.Follower ? asked >= view.Term : asked > view.Term;
@@ -297,7 +298,7 @@ internal sealed partial class RaftOracle
         CheckCompleteness(view, term);
     }
 
-    // At once, after every answer; who asks nobody needs nobody.
+    // Evaluated after every response. A candidate without peers needs only its own vote.
     private bool IsElected(NodeView view, Candidacy candidacy)
     {
         if (!isMajority)
@@ -310,15 +311,15 @@ internal sealed partial class RaftOracle
 
     private static bool HasSent(NodeView view, RaftMessageKind kind) => view.Outbox.Any(o => (RaftMessageKind)o.Message[0] == kind);
 
-    /// <summary>What the rules say about one request for a vote.</summary>
+    /// <summary>The response that the protocol requires for a vote request.</summary>
     private sealed record ExpectedVote(Term Term, Vote Vote, bool IsRecorded)
     {
         public bool IsSilent { get; init; }
 
-        /// <summary>The answer is denied because the own log is greater.</summary>
+        /// <summary>Whether the vote is denied because the candidate's log is behind the local log.</summary>
         public bool IsBehind { get; init; }
 
-        /// <summary>Whether it may be an abstention: an observer does not deny for ever.</summary>
+        /// <summary>Whether an abstention is also valid, because an observer does not deny indefinitely.</summary>
         public bool MayAbstain { get; init; }
     }
 }

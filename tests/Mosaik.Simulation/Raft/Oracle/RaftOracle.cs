@@ -6,37 +6,35 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Oracle;
 
-/// <summary>
-/// Judges a cluster from outside: the invariants of Raft, and the rules of the protocol as far as they show
-/// in messages and published state.
-/// </summary>
+/// <summary>Checks the Raft invariants and protocol rules of a cluster, using its messages and published state.</summary>
 /// <remarks>
-/// It keeps its own books (who voted, who acknowledged what, which round was sent when) from the messages delivered, and
-/// shares no logic with the core. A rule that is broken is told at the step that breaks it, long before it does harm.
+/// The oracle builds its own model (votes, acknowledgements, rounds) from the delivered messages, and shares no logic with the core. It
+/// reports a violation at the step that causes it, long before any data is affected.
 /// </remarks>
 internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) : IClusterObserver
 {
     private readonly Dictionary<ClusterNode, NodeView> _views = [];
     private readonly HashSet<ClusterNode> _gone = [];
 
-    /// <summary>Inputs so far: the clock of the whole world.</summary>
+    /// <summary>The number of inputs so far, which is the simulation's logical clock.</summary>
     public long Step { get; private set; }
 
-    /// <summary>Whether some members send no extension block: whose founding entries are cannot always be told then.</summary>
+    /// <summary>
+    /// Whether some members are plain (Rust-compatible). They send no extension block, so the lineage of entries is not always known.
+    /// </summary>
     public bool HasPlain { get; init; }
 
     /// <summary>
-    /// Whether a majority of every roster keeps its memory. Beyond that nothing is promised of different processes,
-    /// only that none of them goes back on what it has committed.
+    /// Whether a majority of every voter set retains its state. Otherwise the only guarantee is that no process rolls back its own
+    /// committed entries.
     /// </summary>
     public bool IsWithinBudget { get; init; } = true;
 
-    /// <summary>The clients' side.</summary>
     public ClientHistory History { get; } = new();
 
     public NodeView this[ClusterNode node] => _views[node];
 
-    /// <summary>A process is gone: nothing more is expected of it.</summary>
+    /// <summary>Stops checking a process that has crashed or terminated.</summary>
     public void Forget(ClusterNode node)
     {
         _views.Remove(node);
@@ -131,7 +129,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
         Take(view, input);
     }
 
-    // The end of a process is the last resort: its leader has something else where it has committed, and that stays.
+    // A process may terminate only if its committed entries conflict with its leader's log. Those entries must stay unchanged.
     private void CheckTermination(NodeView view)
     {
         Require(!IsWithinBudget, "no-failure", view, $"ended: {view.Node.Termination}");
@@ -152,7 +150,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
 
     private ClusterNode? ProcessOf(PeerId peer) => cluster.Nodes.FirstOrDefault(n => n.Peer == peer);
 
-    // Terms and votes of a process only go forward; candidates and nodes without leader publish none.
+    // A term never decreases, a vote never changes within a term, and a candidate publishes no leader.
     private static void CheckTermAndVote(NodeView view, in ClusterInput input)
     {
         var core = view.Node.Core;
@@ -167,7 +165,8 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
             Require(!core.Online, "online", view, "is online at the start");
     }
 
-    // Only entries, a greater term, votes that elect, tickets and timers change who leads; and a leader that is removed goes.
+    // Leadership changes only through AppendEntries, a higher term, a won election, tickets, timers, or the leader's removal from the voter
+    // set.
     private void CheckUnmoved(NodeView view, in ClusterInput input)
     {
         var core = view.Node.Core;
@@ -191,7 +190,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
         _ => null,
     };
 
-    // The state is the fold of the own log up to the committed index, also after a rebuild.
+    // The state must be the result of applying the node's log up to the committed index, also after a rebuild.
     private void CheckState(NodeView view)
     {
         var machine = view.Node.Machine;
@@ -241,7 +240,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
             view.LeaderHeardAt = TimeSpan.MinValue;
         var isFollowing = core.Role == RaftRole.Follower && core.Leader is not null;
 
-        // In one turn it may lose one process and accept another of the same name.
+        // In one turn, a node may lose its leader and accept another incarnation with the same peer id.
         var isAccepted = isNewLeader || view.Node.Events.Skip(view.Events).OfType<RaftEvent.LeaderElected>().Any();
         if (isFollowing && (isAccepted || view.Role != RaftRole.Follower || view.Term != core.Term))
             view.Accepted = view.Senders.GetValueOrDefault((core.Leader!.Value, core.Term));   // there is a leader

@@ -91,13 +91,15 @@ internal sealed class SelectionWorld(ulong seed)
         (_voters, _desired) = _random.Pick((3, 1), (4, 2), (5, 3));
         var nodes = Elect(Start(_voters, _random.NextBelow(_voters + 1)));
 
-        // A leaving disk would keep its vote in a mixed set, because it is expected to return.
+        // A leaving voter with a disk would keep its vote in a mixed set, because it is expected to return.
         if (_random.OneIn(2) && (!HasDisk(nodes[1]) || nodes.All(HasDisk)))
             Announce(nodes[1]);
         Resize();
     }
 
-    /// <summary>Voters stop alone or in pairs. Either those that still run must be a quorum, or the disks, which can return.</summary>
+    /// <summary>
+    /// Voters stop alone or in pairs. Either the running voters or the voters with disks, which can return, must form a quorum.
+    /// </summary>
     private void StopMixedVoters()
     {
         _voters = _random.Pick(2, 3, 4, 4, 5);

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Raft.Trace;
 
-/// <summary>Messages and members as a person wants to read them.</summary>
+/// <summary>Formats messages and members for traces.</summary>
 internal static class MessageText
 {
     public static string Of(byte[] message) => message.Length == 0 ? "nothing" : (RaftMessageKind)message[0] switch
@@ -23,7 +23,7 @@ internal static class MessageText
         _ => $"{message.Length} bytes that cannot be read",
     };
 
-    /// <summary>The name of a simulated peer, which is in its id; restarts under another id have a number behind it.</summary>
+    /// <summary>Returns the name that is encoded in a simulated peer's id, with a numeric suffix if the peer restarted with a new id.</summary>
     public static string Of(PeerId peer)
     {
         var bytes = peer.AsSpan();

@@ -10,8 +10,8 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Raft.Trace;
 
 /// <summary>
-/// What happened in a run: every input, and what it changed on its node (role, term, vote, leader, committed, roster, calls
-/// that ended). Kept as objects and made readable only when somebody reads; the fingerprint is made of the bytes.
+/// Records every input of a run and the changes that it caused (role, term, vote, leader, commit, voter set, completed calls). Inputs are
+/// formatted lazily, and the fingerprint hashes their raw bytes.
 /// </summary>
 internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClusterObserver
 {
@@ -27,7 +27,7 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
     /// <summary>The fingerprint of everything so far.</summary>
     public ulong Hash { get; private set; }
 
-    /// <summary>The last changes, and then the last of everything.</summary>
+    /// <summary>Returns the most recent changes, followed by the most recent lines of all kinds.</summary>
     public IReadOnlyList<string> Recent(int changes, int lines) =>
     [
         "changes:", .. _changes.TakeLast(changes).Select(l => "  " + l.Text()),
@@ -39,7 +39,7 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
         _step++;
         _states.TryAdd(node, State.Of(node));
         if (input.Kind is InputKind.Submit or InputKind.Query)
-            _calls[input.Token] = input.What!;   // calls have words
+            _calls[input.Token] = input.What!;   // calls always have a description
         Mix(node, input);
         Add(_lines, new Line(_step, node, input, null));
         next.Before(node, input);

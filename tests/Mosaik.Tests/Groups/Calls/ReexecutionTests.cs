@@ -5,7 +5,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Calls;
 
-/// <summary>Commands that a partition has taken back are executed again: once each, in their order, with the machine's say.</summary>
+/// <summary>
+/// Commands that were rolled back after a partition are re-executed once each and in order. The state machine may change or drop them.
+/// </summary>
 public sealed class ReexecutionTests
 {
     private static readonly GroupOptions Options = new() { RepeatableCalls = true, ReexecuteLostCommands = true };
@@ -40,7 +42,7 @@ public sealed class ReexecutionTests
         await groups[0].ExecuteAsync(1);
         await groups[3].ExecuteAsync(2);
 
-        // One member is alone for a while, and takes its command to the other two. Then each of these three comes to the first two.
+        // Node 2 is isolated, then joins nodes 3 and 4, which re-execute its command. These three then rejoin nodes 0 and 1 separately.
         await DivideAsync(world, groups, nodes[..2], nodes[2..3], nodes[3..]);
         await DivideAsync(world, groups, nodes[..2], nodes[2..]);
         await AllHaveAsync(groups[2..], [2, 1]);
@@ -104,7 +106,7 @@ public sealed class ReexecutionTests
         public void Reset() => All.Clear();
     }
 
-    /// <summary>Gets no more than 100 by what is executed again.</summary>
+    /// <summary>Reduces or drops re-executed commands, so that they do not raise the sum above 100.</summary>
     [WireName("tests::Budget")]
     private sealed class Budget : Notes, IReconsidering<int>
     {

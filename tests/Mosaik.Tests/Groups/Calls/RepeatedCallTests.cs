@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Calls;
 
-/// <summary>Calls that are repeated until their outcome is known, and are applied once.</summary>
+/// <summary>Idempotent calls are retried until their outcome is known, and are applied once.</summary>
 public sealed class RepeatedCallTests : IDisposable
 {
     private static readonly GroupKey Key = GroupKey.FromSecret("ledger");
@@ -22,7 +22,7 @@ public sealed class RepeatedCallTests : IDisposable
         var others = nodes.Where((_, i) => i != leader).ToArray();
         await groups[leader].ExecuteAsync("first");
 
-        // The others hear their leader, which does not hear them: they have the command, and one of them leads with it.
+        // The followers receive the command, but the leader does not receive their responses. One of them becomes leader and commits it.
         foreach (var other in others)
             _world.Transports.Links.Block(GroupWorld.HostOf(other), GroupWorld.HostOf(nodes[leader]));
         var call = groups[leader].ExecuteOnceAsync("once").AsTask();
@@ -57,7 +57,7 @@ public sealed class RepeatedCallTests : IDisposable
         Assert.Equal((false, bondsEnd ? 0 : 2), (call.IsCompleted, groups[leader].Bonds.Count));
         _world.Transports.Links.Heal();
 
-        // The entries tell what became of the call, and bonds that last bring them all; a snapshot does not, and then nobody can.
+        // Log entries reveal the call's outcome, and bonds that stay open deliver all of them. After a snapshot, the outcome is unknown.
         if (hasSnapshots && bondsEnd)
         {
             var error = await Assert.ThrowsAsync<GroupOfflineException<string>>(() => call.WaitAsync(TimeSpan.FromSeconds(60), _world.Time));
@@ -99,7 +99,7 @@ public sealed class RepeatedCallTests : IDisposable
         Assert.Equal(3, places.Length);
         Assert.Single(places.Distinct());
 
-        // Whoever asks later learns that it has been executed, not what was replied.
+        // A later caller learns that the command was executed, but does not get the reply.
         var late = await Assert.ThrowsAsync<GroupOfflineException<string>>(async () => await groups[0].ExecuteOnceAsync("order", id));
         Assert.Equal(OfflineReason.ReplyLost, late.Reason);
         Assert.Equal("order,plain,plain,plain", string.Join(',', (await groups[0].QueryAsync(default)).Result.Split(',').Order()));
@@ -113,9 +113,9 @@ public sealed class RepeatedCallTests : IDisposable
         var id = UniqueId.From("transfer");
         using var cancellation = new CancellationTokenSource();
         var early = group.ExecuteOnceAsync("paid", id, cancellation.Token).AsTask();
-        cancellation.Cancel(); // in this thread, like everything here
+        cancellation.Cancel(); // synchronously, because the simulation is single-threaded
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => early);
-        var first = await _world.WithinAsync(group.ExecuteOnceAsync("paid", id), 30); // nobody led before
+        var first = await _world.WithinAsync(group.ExecuteOnceAsync("paid", id), 30); // waits for the first leader
         var second = await group.ExecuteOnceAsync("paid", id);
         Assert.Equal((1UL, 2UL), (first.Value, second.Value));
         Assert.Equal("paid", (await group.QueryAsync(default)).Result);
@@ -124,7 +124,7 @@ public sealed class RepeatedCallTests : IDisposable
     [Fact]
     public void What_was_taken_back_is_executed_again() => _world.Run(async () =>
     {
-        // Two that found the group by themselves: the longer history stays.
+        // Two nodes bootstrap the group separately. The longer log wins.
         var nodes = await _world.StartManyAsync(2);
         var groups = nodes.Select(n => n.Groups.Join(Key, () => new Ledger(), new GroupOptions { RepeatableCalls = true })).ToArray();
         foreach (var group in groups)
@@ -179,12 +179,12 @@ public sealed class RepeatedCallTests : IDisposable
         Assert.False(calls.TryAdd(UniqueId.FromUInt32(1)));
         Assert.True(calls.TryAdd(UniqueId.FromUInt32(0)));
 
-        // As full as it gets it fits into one piece, and forgets in the same order afterwards.
+        // A full table fits in one snapshot chunk, and keeps its eviction order after loading.
         var saved = calls.Save();
         Assert.InRange(saved.Length, 1, ISnapshotable.MaxPieceBytes);
         var loaded = new AppliedCalls();
         loaded.TryAdd(UniqueId.From("of another state"));
-        Assert.False(loaded.Load(saved.Span)); // what was applied between the two may be forgotten
+        Assert.False(loaded.Load(saved.Span)); // calls applied between the two states may have been evicted
         Assert.True(loaded.Load(saved.Span));
         Assert.Equal(saved.ToArray(), loaded.Save().ToArray());
         Assert.True(loaded.TryAdd(UniqueId.From("of another state")));
@@ -233,7 +233,7 @@ public sealed class RepeatedCallTests : IDisposable
         return (nodes, groups);
     }
 
-    /// <summary>A list that tells each line its place.</summary>
+    /// <summary>A list that replies with the number of each new line.</summary>
     [WireName("ledger")]
     private sealed class Ledger : IStateMachine<string, Unit, string, string>, ISnapshotable, IResettable
     {

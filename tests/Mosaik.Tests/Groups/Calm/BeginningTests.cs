@@ -4,7 +4,7 @@ using Mosaik.Tests.Groups.Keeping;
 
 namespace Mosaik.Tests.Groups.Calm;
 
-/// <summary>When a new group begins. The world <c>groups/calm</c> has many nodes and obstacles.</summary>
+/// <summary>When a new group bootstraps. The simulation <c>groups/calm</c> covers more nodes and startup faults.</summary>
 public sealed class BeginningTests : IDisposable
 {
     private readonly GroupWorld _world = new();
@@ -85,7 +85,7 @@ public sealed class BeginningTests : IDisposable
         Assert.InRange(await SecondsUntilOnlineAsync(nodes[2], GroupOptions.Replicas(3)), 0, 0.5);
     });
 
-    // The two that remember have lost their leader, so nothing but their handshakes says that there is a group.
+    // The two old members have lost their leader, so only their handshakes show that the group exists.
     [Fact]
     public void New_voters_do_not_found_early_beside_members_that_have_seen_a_term() => _world.Run(async () =>
     {
@@ -114,7 +114,7 @@ public sealed class BeginningTests : IDisposable
             Assert.InRange(await RestartAsync(hosts[..1]), 0, 0.2);
             Assert.InRange(await RestartAsync(hosts), 30, 33);
 
-            // They write together and leave; then the first one joins again, on a node that has heard everybody.
+            // The members write and leave. The first one then rejoins, on a node whose discovery is complete.
             async Task<double> RestartAsync(StoredWorld.Host[] members)
             {
                 var groups = await stored.JoinAsync(members, new GroupOptions());

@@ -6,7 +6,7 @@ using Mosaik.Tests.Discovery;
 
 namespace Mosaik.Tests.Groups.Calm;
 
-/// <summary>Groups in which nothing happens. The world <c>groups/calm</c> has what may happen to them meanwhile.</summary>
+/// <summary>Idle (quiescent) groups, which share one heartbeat (pulse) per connection. The simulation <c>groups/calm</c> adds faults.</summary>
 public sealed class RestTests : IDisposable
 {
     private readonly GroupWorld _world = new();

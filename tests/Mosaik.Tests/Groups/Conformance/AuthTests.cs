@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Conformance;
 
-/// <summary>Who may be a member, with tickets that name their end in milliseconds instead of JWT; as Rust tests it.</summary>
+/// <summary>Rust mosaik's membership authorization tests. The tickets hold an expiration time in milliseconds instead of a JWT.</summary>
 public abstract class AuthTests : GroupConformanceTests
 {
     [Fact]

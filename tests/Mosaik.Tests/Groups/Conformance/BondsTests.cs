@@ -2,7 +2,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Tests.Groups.Conformance;
 
-/// <summary>Members find each other; as Rust tests it.</summary>
+/// <summary>Rust mosaik's test that members bond with each other.</summary>
 public abstract class BondsTests : GroupConformanceTests
 {
     [Fact]

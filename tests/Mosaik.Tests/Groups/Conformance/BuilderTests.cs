@@ -2,7 +2,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Tests.Groups.Conformance;
 
-/// <summary>What a group's id depends on; as Rust tests it.</summary>
+/// <summary>Rust mosaik's test of the inputs to a group's id.</summary>
 public abstract class BuilderTests : GroupConformanceTests
 {
     [Fact]

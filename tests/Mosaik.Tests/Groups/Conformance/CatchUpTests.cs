@@ -2,7 +2,7 @@
 
 namespace Mosaik.Tests.Groups.Conformance;
 
-/// <summary>Late members; as Rust tests it.</summary>
+/// <summary>Rust mosaik's tests of catch-up by members that join late.</summary>
 public abstract class CatchUpTests : GroupConformanceTests
 {
     [Fact]

@@ -2,7 +2,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Tests.Groups.Conformance;
 
-/// <summary>Commands and queries; as Rust tests it.</summary>
+/// <summary>Rust mosaik's tests of commands and queries.</summary>
 public abstract class FeedAndExecuteTests : GroupConformanceTests
 {
     [Fact]
@@ -39,7 +39,7 @@ public abstract class FeedAndExecuteTests : GroupConformanceTests
 
         var index = await stage.WithinAsync(groups[1].ExecuteAsync(GroupWorld.Decrement(2)), 2);
         Assert.Equal(3UL, index.Value);
-        // At once on whoever executed it and on the leader; the third one hears of the commit by a message of its own.
+        // The caller and the leader have applied the command. The third member learns of the commit from a separate message.
         if (!stage.IsTimeExact)
             await stage.WithinAsync(groups[2].When.Committed().Reaches(index).WaitAsync(), 2);
         foreach (var group in groups)

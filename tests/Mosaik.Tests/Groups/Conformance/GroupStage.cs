@@ -4,24 +4,24 @@ using ElectionGroup = Mosaik.Groups.Group<Mosaik.Groups.Unit, Mosaik.Groups.Unit
 
 namespace Mosaik.Tests.Groups.Conformance;
 
-/// <summary>Where a conformance test of groups plays: nodes, time and deadlines.</summary>
+/// <summary>The environment of a group conformance test: nodes, time and deadlines.</summary>
 internal abstract class GroupStage
 {
     public abstract TimeProvider Time { get; }
 
-    /// <summary>Whether durations mean what they say.</summary>
+    /// <summary>Whether time is virtual, so that durations can be asserted exactly.</summary>
     public abstract bool IsTimeExact { get; }
 
-    /// <summary>A new node that knows nobody.</summary>
+    /// <summary>Starts a node with no known peers.</summary>
     public abstract Task<Network> StartAsync();
 
     /// <summary>Every node learns the current entry of every other.</summary>
     public abstract Task DiscoverAsync(params Network[] nodes);
 
-    /// <summary>A task must end within some time.</summary>
+    /// <summary>Waits for a task, which must complete within the limit.</summary>
     public abstract Task WithinAsync(Task task, TimeSpan limit);
 
-    /// <summary>Lets time pass in which nothing more is to happen; where time is real it does not wait.</summary>
+    /// <summary>Advances virtual time to check that nothing else happens. In real time, it returns immediately.</summary>
     public abstract Task SettleAsync(double seconds);
 
     public abstract Task UntilAsync(Func<bool> condition, double seconds, string what);
@@ -38,7 +38,7 @@ internal abstract class GroupStage
     public CounterGroup Join(Network node, Counter? machine = null, GroupOptions? options = null) =>
         GroupWorld.Join(node, machine, Timed(options ?? new GroupOptions()));
 
-    /// <summary>Joins a group without a state.</summary>
+    /// <summary>Joins a stateless group, which only elects a leader.</summary>
     public ElectionGroup Elect(Network node, GroupKey? key = null, GroupOptions? options = null) =>
         node.Groups.Join(key ?? GroupWorld.Key, Timed(options ?? new GroupOptions()));
 
@@ -74,7 +74,7 @@ internal abstract class GroupStage
 
     public Task WithinAsync(ValueTask task, double seconds) => WithinAsync(task, TimeSpan.FromSeconds(seconds));
 
-    /// <summary>The options with the timing of the stage. What the id depends on stays.</summary>
+    /// <summary>Applies this environment's timeouts, without changing any option that affects the group id.</summary>
     protected abstract GroupOptions Timed(GroupOptions options);
 }
 
@@ -99,8 +99,8 @@ internal sealed class VirtualGroupStage(GroupWorld world) : GroupStage
 }
 
 /// <summary>
-/// QUIC on loopback, on a machine that may be busy: what has to happen within a time is judged on the virtual stage. Who joins
-/// first is elected soon; the others are patient, so that a slow machine does not look like a lost leader.
+/// QUIC on loopback, on a host that may be busy, so deadlines are checked only in virtual time. The first member has a short election
+/// timeout. The others have a long one, so that a slow host is not mistaken for a leader failure.
 /// </summary>
 internal sealed class UdpGroupStage : GroupStage, IAsyncDisposable
 {
@@ -152,7 +152,7 @@ internal sealed class UdpGroupStage : GroupStage, IAsyncDisposable
     }
 }
 
-/// <summary>Tests that Rust mosaik has as well, to be run on every stage.</summary>
+/// <summary>The base class of tests that Rust mosaik also has. Each runs in virtual time and over UDP.</summary>
 public abstract class GroupConformanceTests
 {
     internal abstract Task PlayAsync(Func<GroupStage, Task> test);

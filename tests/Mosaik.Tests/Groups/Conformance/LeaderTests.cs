@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Conformance;
 
-/// <summary>Elections; as Rust tests it.</summary>
+/// <summary>Rust mosaik's leader election tests.</summary>
 public abstract class LeaderTests : GroupConformanceTests
 {
     [Fact]
@@ -49,7 +49,7 @@ public abstract class LeaderTests : GroupConformanceTests
             await stage.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
         await stage.DiscoverAsync(nodes);
 
-        // Until the last two have met, one that all follow may still resign.
+        // Until all members are bonded, even a leader that all follow may step down.
         PeerId? leader = null;
         await stage.UntilAsync(
             () =>
@@ -60,7 +60,7 @@ public abstract class LeaderTests : GroupConformanceTests
             10,
             "one leader");
         foreach (var group in groups)
-            await stage.WithinAsync(group.When.LeaderIs(leader!.Value).WaitAsync(), 2); // one was found
+            await stage.WithinAsync(group.When.LeaderIs(leader!.Value).WaitAsync(), 2); // set by the wait above
     });
 
     [Fact]
@@ -76,7 +76,7 @@ public abstract class LeaderTests : GroupConformanceTests
         var reverted = groups[1].When.Committed().Reverted();
         await using var divergences = groups[1].DivergencesAsync().GetAsyncEnumerator(TestContext.Current.CancellationToken);
 
-        // In real time any two may meet first, and their leader, elected later, would win over one that is alone.
+        // In real time, any two nodes may connect first. Their newly elected leader would then beat the node that is still alone.
         if (!stage.IsTimeExact)
         {
             await stage.DiscoverAsync(nodes[..2]);

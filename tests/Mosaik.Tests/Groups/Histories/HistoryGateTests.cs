@@ -9,7 +9,7 @@ using Mosaik.Tests.Groups.Raft;
 
 namespace Mosaik.Tests.Groups.Histories;
 
-/// <summary>One gate with its core. The member X has never been connected to the voters A, B and C.</summary>
+/// <summary>Tests one <see cref="HistoryGate"/> with its Raft core. The member X has never been connected to the voters A, B and C.</summary>
 public sealed class HistoryGateTests
 {
     private readonly RosterStage _stage = new("ABC");

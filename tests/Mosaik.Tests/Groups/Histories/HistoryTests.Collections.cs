@@ -5,7 +5,7 @@ using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
 
 namespace Mosaik.Tests.Groups.Histories;
 
-// Tables and work queues whose history yields while the application uses them.
+// Tables and work queues whose history yields (is discarded for another) while the application uses them.
 public sealed partial class HistoryTests
 {
     [Fact]

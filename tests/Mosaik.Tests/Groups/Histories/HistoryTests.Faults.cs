@@ -5,7 +5,7 @@ using Mosaik.Tests.Groups.Keeping;
 
 namespace Mosaik.Tests.Groups.Histories;
 
-// Yields and recoveries with failing disks, calls in flight, learners and directories of earlier releases.
+// Discarded histories and recoveries with failing disks, calls in flight, learners and directories of earlier releases.
 public sealed partial class HistoryTests
 {
     [Fact]

@@ -11,7 +11,10 @@ using LinesGroup = Mosaik.Groups.Group<string, Mosaik.Groups.Unit, string>;
 
 namespace Mosaik.Tests.Groups.Histories;
 
-/// <summary>Whole nodes whose group has two histories. Blue is the older one, and is stopped while green bootstraps.</summary>
+/// <summary>
+/// Full nodes whose group was bootstrapped twice, and so has two histories. Blue is the older one, and is stopped while green bootstraps. A
+/// history yields when its members discard it and join the other.
+/// </summary>
 public sealed partial class HistoryTests : IDisposable
 {
     private readonly StoredWorld _stored = new();

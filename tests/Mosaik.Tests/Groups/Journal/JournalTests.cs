@@ -6,7 +6,9 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Groups.Journal;
 
-/// <summary>docs/protocol/storage.md on a real disk. Power cuts, failed flushes and damage are tried in the world <c>journal</c>.</summary>
+/// <summary>
+/// Tests docs/protocol/storage.md on a real disk. The simulation <c>journal</c> covers power loss, failed flushes and corruption.
+/// </summary>
 public sealed class JournalTests : IDisposable
 {
     private static readonly GroupId Group = GroupId.From("journal");

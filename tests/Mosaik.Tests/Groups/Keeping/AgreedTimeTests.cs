@@ -6,7 +6,7 @@ using TimesGroup = Mosaik.Groups.Group<int, Mosaik.Groups.Unit, long[], long>;
 
 namespace Mosaik.Tests.Groups.Keeping;
 
-/// <summary>The time that machines are told: the leader's, the same for all, and never less than before.</summary>
+/// <summary>The time that state machines receive comes from the leader, is equal on all members, and never decreases.</summary>
 public sealed class AgreedTimeTests : IDisposable
 {
     private const long Hour = 3_600_000;

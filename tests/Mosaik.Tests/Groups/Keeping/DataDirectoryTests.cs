@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Keeping;
 
-/// <summary>Whose a directory is, on the disk of the operating system.</summary>
+/// <summary>Ownership and locking of a data directory, on the real file system.</summary>
 public sealed class DataDirectoryTests : IDisposable
 {
     private readonly GroupWorld _world = new();

@@ -126,7 +126,7 @@ public sealed class DefinitionTests : IDisposable
         await StopAsync(hosts[..1]);
         await _stored.StartAsync(hosts[0]);
 
-        // The first host finds the other format on its disk, and the second one hears of it.
+        // The first host finds the other format on its disk, and the second learns of it from the first.
         var maps = Array.ConvertAll(hosts, static host => host.Node.Collections.Map<string, int>("stock", new() { Format = DatumFormat.Json() }));
         var groups = await _stored.JoinAsync(hosts, new GroupOptions { Format = DatumFormat.Json() });
         await World.DelayAsync(20);

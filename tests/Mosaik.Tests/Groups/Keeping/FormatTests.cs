@@ -8,8 +8,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Tests.Groups.Keeping;
 
 /// <summary>
-/// Data directories as the first version with their format has written them are opened by every later one. The archive is never written
-/// again: when this fails, the code has to change. A new format gets an archive of its own, made by <see cref="WriteAsync"/>.
+/// Every later release must open data directories that were written by the first release of their format. Never regenerate the archive: if
+/// this test fails, fix the code. A new format gets a new archive, created by <see cref="WriteAsync"/>.
 /// </summary>
 public sealed class FormatTests : IDisposable
 {
@@ -42,7 +42,7 @@ public sealed class FormatTests : IDisposable
         await ReadAsync();
     });
 
-    /// <summary>Two nodes, with every kind of state and record.</summary>
+    /// <summary>Writes the directories of two nodes, with every kind of snapshot and record.</summary>
     private async Task WriteAsync()
     {
         var (a, b) = await StartAsync(mayFound: true);

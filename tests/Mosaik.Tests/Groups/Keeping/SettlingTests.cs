@@ -2,7 +2,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Tests.Groups.Keeping;
 
-/// <summary>What a readiness check has to wait for before a rolling restart goes on.</summary>
+/// <summary>What a readiness check must wait for before a rolling restart continues.</summary>
 public sealed class SettlingTests : IDisposable
 {
     private readonly StoredWorld _world = new();
@@ -18,7 +18,7 @@ public sealed class SettlingTests : IDisposable
         await _world.CompleteAsync(groups);
         await groups[0].ExecuteAsync("kept");
 
-        _world.Latency = 0.2; // each change of the roster takes its time
+        _world.Latency = 0.2; // slows down each voter set change
         for (var i = 0; i < hosts.Length; i++)
         {
             await _world.CutAsync(hosts[i]);
@@ -71,14 +71,14 @@ public sealed class SettlingTests : IDisposable
             groups = await _world.JoinAsync(hosts, options);
             await groups[0].When.Online();
             await groups[0].ExecuteAsync("after");
-            Assert.InRange(_world.World.Time.GetElapsedTime(started), TimeSpan.Zero, election + TimeSpan.FromSeconds(0.2)); // and some flushes
+            Assert.InRange(_world.World.Time.GetElapsedTime(started), TimeSpan.Zero, election + TimeSpan.FromSeconds(0.2)); // allows for a few flushes
         }
     });
 
     [Fact]
     public void A_new_group_whose_members_are_online_survives_its_leader() => _world.Run(async () =>
     {
-        _world.Latency = 0.2; // the founding takes its time
+        _world.Latency = 0.2; // slows down the bootstrap
         var hosts = await _world.StartAsync(3);
         var groups = await _world.JoinAsync(hosts, new GroupOptions { Safety = Safety.Majority(3) });
         foreach (var group in groups)

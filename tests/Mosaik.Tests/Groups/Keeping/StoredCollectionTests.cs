@@ -63,14 +63,14 @@ public sealed class StoredCollectionTests : IDisposable
         await _stored.World.DelayAsync(2);
         await _stored.CutAsync(hosts);
 
-        // Reading needs nobody else.
+        // The reader loads the map without any other member.
         await _stored.StartAsync(hosts[1]);
         late = hosts[1].Node.Collections.MapReader<int, int>("squares", options);
         await _stored.World.UntilAsync(() => late.Count == Writes + 1, 1, "the map is read");
         Assert.Equal(49, late[7]);
     });
 
-    /// <summary>The power goes so long after the member has taken the state of the others.</summary>
+    /// <summary>The power fails <paramref name="seconds"/> after the member has adopted the state of the others.</summary>
     [Theory]
     [InlineData(0.0), InlineData(0.5)]
     public void What_a_member_has_to_merge_outlives_a_power_cut(double seconds) => _stored.Run(async () =>
@@ -88,7 +88,7 @@ public sealed class StoredCollectionTests : IDisposable
             await maps[1].SetAsync(-i, i);
         }
 
-        // From the moment in which it has the state of the others, nothing that it writes reaches them.
+        // Isolate the member as soon as it has their state, so that its merged writes do not reach them.
         _stored.World.Transports.Links.Default = new() { MinLatency = TimeSpan.FromMilliseconds(20), MaxLatency = TimeSpan.FromMilliseconds(20) };
         _stored.World.Transports.Links.Heal();
         await _stored.MeetAsync();

@@ -37,7 +37,7 @@ public sealed class StoredGroupTests : IDisposable
         Assert.Equal(voters, groups[0].Voters);
         Assert.All(groups, static group => Assert.True(group.IsDurable));
 
-        // A block for each flush would be more than 210 of them.
+        // Without compaction, one block per flush would use more than 210 blocks.
         Assert.All(hosts, host => Assert.InRange(host.Disk!.Used, 0, 110 * JournalBlock.Size));
         Assert.Equal(2, hosts[0].FolderOf(id).List().Count(static name => name.EndsWith(".state", StringComparison.Ordinal)));
     });
@@ -126,7 +126,7 @@ public sealed class StoredGroupTests : IDisposable
         group = node.Groups.Join(StoredWorld.Key, machine, GroupOptions.Replicas(1));
         await _stored.HasAsync(_written, group);
 
-        // The folder is still in use then.
+        // Join while the previous instance still uses the directory.
         var leaving = group.DisposeAsync();
         await _stored.HasAsync(_written, node.Groups.Join(StoredWorld.Key, new Lines(saves: true), GroupOptions.Replicas(1)));
         await leaving;

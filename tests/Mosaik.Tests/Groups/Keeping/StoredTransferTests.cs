@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Keeping;
 
-/// <summary>Machines whose states travel in a way of their own, on nodes with disks.</summary>
+/// <summary>State machines with a custom state transfer, on nodes with disks.</summary>
 public sealed class StoredTransferTests : IDisposable
 {
     private readonly StoredWorld _world = new();
@@ -29,14 +29,14 @@ public sealed class StoredTransferTests : IDisposable
         await _world.HasAsync(lines, group);
         Assert.Equal(1, machine.Fetches);
 
-        await _world.World.DelayAsync(5); // in Available nobody waits for the disk
+        await _world.World.DelayAsync(5); // Available writes to disk asynchronously
         await _world.CutAsync(first, late);
         _offered.Clear();
         await _world.StartAsync(late);
         await _world.HasAsync(lines, late.Node.Groups.Join(StoredWorld.Key, new OfferedLines(_offered), options));
     });
 
-    /// <summary>Its offer is a place in a list that all members can read.</summary>
+    /// <summary>Offers its state as an index into a list that all members share.</summary>
     private sealed class OfferedLines(List<ReadOnlyMemory<byte>[]> offered) : IStateMachine<string, Unit, string>, IStateTransfer
     {
         private readonly Lines _lines = new(saves: true);

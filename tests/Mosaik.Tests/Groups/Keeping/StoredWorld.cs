@@ -27,7 +27,7 @@ internal sealed class StoredWorld : IDisposable
 
     public GroupWorld World { get; } = new();
 
-    /// <summary>How long a job of a disk takes, in seconds.</summary>
+    /// <summary>The duration of each disk operation, in seconds.</summary>
     public double Latency { get; set; } = 0.002;
 
     public void Run(Func<Task> scenario) => World.Run(scenario);
@@ -49,7 +49,7 @@ internal sealed class StoredWorld : IDisposable
         return hosts;
     }
 
-    /// <summary>Starts a process, which gets to know those that run.</summary>
+    /// <summary>Starts a process and syncs its catalog with all running nodes.</summary>
     public async Task StartAsync(Host host)
     {
         var disk = new DiskSetup { Disk = host.Disk?.Root, Limits = Small, Latency = () => World.DelayAsync(Latency) };
@@ -60,7 +60,7 @@ internal sealed class StoredWorld : IDisposable
 
     public Task MeetAsync() => World.DiscoverAsync([.. _hosts.Select(static h => h.Running).OfType<Network>()]);
 
-    /// <summary>The power goes, for all at the same moment.</summary>
+    /// <summary>Cuts the power of the given hosts simultaneously.</summary>
     public async Task CutAsync(params Host[] hosts)
     {
         foreach (var host in hosts)
@@ -94,7 +94,7 @@ internal sealed class StoredWorld : IDisposable
     public Task CompleteAsync(params LinesGroup[] groups) =>
         World.UntilAsync(() => groups.All(static g => g.When.RosterComplete().IsMet), 60, "the roster is complete");
 
-    /// <summary>All have exactly these lines.</summary>
+    /// <summary>Asserts that all members have exactly these lines.</summary>
     public async Task HasAsync(IEnumerable<string> lines, params LinesGroup[] groups)
     {
         await CompleteAsync(groups);
@@ -102,14 +102,14 @@ internal sealed class StoredWorld : IDisposable
             Assert.Equal(string.Join('\n', lines), (await group.QueryAsync(default, Consistency.Strong)).Result);
     }
 
-    /// <summary>Why a group has ended.</summary>
+    /// <summary>Waits for a group to terminate, and returns the storage error that caused it.</summary>
     public async Task<StorageException> FailureAsync(LinesGroup group)
     {
         var ended = await Assert.ThrowsAsync<GroupTerminatedException>(() => group.Completion.WaitAsync(TimeSpan.FromSeconds(90), World.Time));
         return Assert.IsType<StorageException>(ended.InnerException);
     }
 
-    /// <summary>A disk with the files that another has now.</summary>
+    /// <summary>Copies the current files of a disk to a new disk.</summary>
     public FakeDisk Copy(FakeDisk disk)
     {
         var copy = NewDisk();
@@ -134,15 +134,15 @@ internal sealed class StoredWorld : IDisposable
             Copy(from.Open(folder), to.Open(folder));
     }
 
-    /// <summary>Where a node runs.</summary>
+    /// <summary>A simulated computer, whose disk and settings outlive its node.</summary>
     internal sealed class Host
     {
         public FakeDisk? Disk { get; set; }
 
-        /// <summary>Null = that of the disk.</summary>
+        /// <summary>The identity key, or null to use the key stored on the disk.</summary>
         public SecretKey? Key { get; set; }
 
-        /// <summary>Null = that of the world.</summary>
+        /// <summary>The host's clock, or null to use the simulation's clock.</summary>
         public SimulationClock? Clock { get; set; }
 
         /// <inheritdoc cref="NetworkOptions.Replicas"/>
@@ -161,7 +161,7 @@ internal sealed class StoredWorld : IDisposable
     }
 }
 
-/// <summary>A machine that keeps its commands, and can save them or not.</summary>
+/// <summary>A state machine that records its commands, with optional snapshots.</summary>
 [WireName("lines")]
 internal sealed class Lines(bool saves) : IStateMachine<string, Unit, string>, ISnapshotable, IResettable
 {

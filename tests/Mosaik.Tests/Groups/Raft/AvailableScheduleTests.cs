@@ -4,7 +4,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>Schedules in which simpler rules lose or fork a log, in the profile Available.</summary>
+/// <summary>Schedules in Available mode under which simpler rules would lose or fork a log.</summary>
 public sealed class AvailableScheduleTests
 {
     private readonly RaftCluster _cluster = new();
@@ -473,7 +473,7 @@ public sealed class AvailableScheduleTests
         _cluster.Deliver("B", "C");
         if (!_cluster["C"].IsLeader)
         {
-            // C's first candidacy has the founding term, in which B has voted.
+            // C's first candidacy uses the bootstrap term, in which B has already voted.
             _cluster.TimeOut("C");
             _cluster.Deliver("C", "B");
             _cluster.Deliver("B", "C");
@@ -699,7 +699,7 @@ public sealed class AvailableScheduleTests
 
     private void Elect(string name) => Elect(_cluster, name);
 
-    // The only other member loses its memory and leads again before the two meet.
+    // The leader restarts without its state and elects itself before it reconnects to the only other member.
     private void LeadTwice(LeadershipPreference other, int again)
     {
         foreach (var name in (string[])["A", "O"])

@@ -4,7 +4,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>A leader that leaves has another member lead first, without anybody's timer.</summary>
+/// <summary>A leaving leader first transfers leadership, without waiting for an election timeout.</summary>
 public sealed class HandOverTests
 {
     private readonly RaftCluster _cluster = new();
@@ -18,7 +18,7 @@ public sealed class HandOverTests
         var last = _cluster.Execute("A", "x2");
         Assert.True(HandOver());
 
-        // Not before the others have what was written before.
+        // The transfer waits until the followers have the earlier writes.
         Assert.Equal("A", _cluster.Leaders.Single().Name);
         _cluster.DeliverAll();
         var leader = _cluster.Leaders.Single();

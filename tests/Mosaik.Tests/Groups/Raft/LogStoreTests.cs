@@ -2,7 +2,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>The log in memory; names as in Rust.</summary>
+/// <summary>The in-memory log store. The test names follow those of Rust mosaik.</summary>
 public sealed class LogStoreTests
 {
     private readonly InMemoryLogStore _store = new();
@@ -176,11 +176,11 @@ public sealed class LogStoreTests
             Assert.Equal(model.Skip(pruned).Sum(static e => e.Bytes.Length), store.Size);
         }
 
-        // Whoever was given an entry has it for good, whatever stands in its place today.
+        // An entry that was returned stays valid, even after its index is truncated or reused.
         Assert.All(kept, static k => Assert.True(k.Given.Span.SequenceEqual(k.Bytes)));
     }
 
-    // Most commands are small, some are empty, and some are kept as they are.
+    // Most commands are small, some are empty, and some are large enough to be stored without a copy.
     private static byte[] BytesOf(SeededRandom random, byte content)
     {
         var length = random.NextBelow(50) switch

@@ -5,8 +5,8 @@ using Mosaik.Simulation.Raft.Cluster;
 namespace Mosaik.Tests.Groups.Raft;
 
 /// <summary>
-/// Schedules in which simpler rules lose or fork a log, in the profile Majority. The cluster itself checks Election Safety and
-/// that nobody commits two different entries at one index.
+/// Schedules in Majority mode under which simpler rules would lose or fork a log. The cluster itself checks Election Safety, and that no
+/// two different entries are committed at one index.
 /// </summary>
 public sealed class MajorityScheduleTests
 {
@@ -80,7 +80,7 @@ public sealed class MajorityScheduleTests
         _cluster.Bond("C", "B");
         var again = _cluster["C"].Core;
         _cluster.TimeOut("C");
-        Assert.Equal(RaftRole.Candidate, again.Role); // as far as it knows the group may be founded
+        Assert.Equal(RaftRole.Candidate, again.Role); // C has seen no log yet, so it tries to bootstrap
         _cluster.TimeOut("B");
         while (_cluster.Loaded.Contains(("B", "C")))
             _cluster.Deliver("B", "C", 1);
@@ -364,7 +364,7 @@ public sealed class MajorityScheduleTests
         cluster.Settle();
     }
 
-    // Long enough without a leader to vote for another one.
+    // Advances a node's clock until it no longer considers its leader alive, and may vote for another.
     private void Forget(string name) => _cluster[name].Now += TimeSpan.FromSeconds(2);
 
     private void Elect(string name) => AvailableScheduleTests.Elect(_cluster, name);

@@ -7,7 +7,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>Members of the Rust implementation among ours.</summary>
+/// <summary>Groups that mix .NET members with plain members, which behave like Rust mosaik.</summary>
 public sealed class PlainMemberTests
 {
     private const int Batch = 10;
@@ -18,7 +18,7 @@ public sealed class PlainMemberTests
     [InlineData(1), InlineData(100), InlineData(1_000_000)]
     public void It_gets_all_that_it_asks_for(int answerBytes)
     {
-        // Two sources: what is short of one answer would overlap what the other one is asked for.
+        // With two sources, the remainder of a short response would overlap the range requested from the other source.
         var commands = Start(answerBytes, 95);
         Join("A", "B");
         Pump();
@@ -36,7 +36,7 @@ public sealed class PlainMemberTests
         Join("A");
         Pump();
 
-        // Two digits, a letter and what an entry costs besides.
+        // An entry takes three characters plus its overhead, so at most four fit in a response.
         Assert.All(_rust.Asked, asked => Assert.InRange(asked.Range.Count, 1UL, 4UL));
         Assert.Equal(40, _rust.Log.Count);
     }
@@ -99,7 +99,7 @@ public sealed class PlainMemberTests
         Join("A", "B", "C");
         Pump();
 
-        // Everybody has it when the leader is gone, and nobody knows that.
+        // The leader crashes when all members have the entry, but before it is committed.
         _cluster.Feed("A", "open");
         _cluster.Deliver("A", "B");
         _cluster.Deliver("A", "C");
@@ -195,7 +195,7 @@ public sealed class PlainMemberTests
         return commands;
     }
 
-    // B is plain, for A and for the newcomer.
+    // Starts A and the plain member B, and commits commands.
     private string[] Start(long answerBytes, int count, string leader = "A")
     {
         foreach (var name in (string[])["A", "B"])
@@ -212,7 +212,7 @@ public sealed class PlainMemberTests
         return commands;
     }
 
-    // The place of the newcomer; the cluster delivers nothing there.
+    // Adds the placeholder node R for the Rust follower. Its links are blocked, so that the test relays its messages.
     private void Join(params string[] others)
     {
         _cluster.Start("R", isPlain: true);
@@ -241,7 +241,7 @@ public sealed class PlainMemberTests
         return isAny;
     }
 
-    // What it has to say to one of them; the others hear nothing.
+    // Delivers the Rust follower's messages to one peer and drops the others.
     private void Ask(string other)
     {
         while (_rust.Outbox.TryDequeue(out var next))
@@ -253,7 +253,7 @@ public sealed class PlainMemberTests
         }
     }
 
-    // Until nobody says anything more.
+    // Relays messages until none are left.
     private void Pump()
     {
         string[] others = [.. _cluster.Nodes.Where(n => n.Name != "R" && _cluster.AreBonded(n, _cluster["R"])).Select(n => n.Name)];
@@ -274,7 +274,7 @@ public sealed class PlainMemberTests
         }
     }
 
-    /// <summary>How large the answers of plain members are.</summary>
+    /// <summary>Measures the fetch responses of plain members.</summary>
     private sealed class Sizes : IClusterObserver
     {
         public int Greatest { get; private set; }

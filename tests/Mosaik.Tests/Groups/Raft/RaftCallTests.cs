@@ -286,7 +286,7 @@ public sealed class RaftCallTests
         _cluster.Execute("B", "b1");
         _cluster.Settle();
 
-        // B assigns an index at which A has committed something else, which it is about to take back.
+        // B assigns an index at which A has committed a different entry, which A is about to roll back.
         _cluster.Bond("A", "B");
         _cluster.Deliver("B", "A");
         Assert.True(_cluster["A"].Core.IsCatchingUp);
@@ -307,7 +307,7 @@ public sealed class RaftCallTests
         var b = _cluster["B"];
         Assert.Equal(1, b.Core.PendingCount);
 
-        // Nobody else may acknowledge, and nobody can guess the id.
+        // The request id is unpredictable, so this acknowledgement matches no call.
         _cluster.Inject("A", "B", [.. SharedPayload(RaftFrames.ForwardCommandAck(1, LogRange.Of(1, 2)))]);
         _cluster.Deliver("A", "B");
         Assert.Empty(b.Closes);

@@ -29,7 +29,7 @@ public sealed class RaftCatchUpTests
         _cluster.DeliverAll();
         AvailableScheduleTests.AssertAll(_cluster, commands);
 
-        // Behind the first chunk the leader is asked last.
+        // After the first chunk, followers are preferred to the leader as sources.
         if (batch == 20)
             Assert.Contains(seen, line => line.StartsWith("B <- D StateSync", StringComparison.Ordinal));
     }
@@ -50,7 +50,7 @@ public sealed class RaftCatchUpTests
         _cluster.Execute("B", "b1", "b2", "b3");
         _cluster.Settle();
 
-        // C knows a later leader than the one D follows, and has what it committed where that one has something else.
+        // D follows A, but C follows the later leader B and has committed entries that conflict with A's log.
         var newcomer = _cluster.Start("D", s => s with { ReplayBatchSize = 4 });
         _cluster.Bond("D", "A");
         _cluster.Bond("D", "C");
@@ -186,7 +186,7 @@ public sealed class RaftCatchUpTests
     [Fact]
     public void Bulk_data_of_another_history_is_found_out()
     {
-        // B follows no one any more and serves what it had committed: another history than the leader's.
+        // B has bootstrapped separately, so it serves a log that differs from the leader's.
         foreach (var name in (string[])["A", "B"])
             _cluster.Start(name, s => s with { ReplayBatchSize = 5 });
         AvailableScheduleTests.Elect(_cluster, "A");
@@ -231,7 +231,7 @@ public sealed class RaftCatchUpTests
         while (_cluster["D"].Core.LogPosition.Index.IsZero)
             _cluster.Deliver("A", "D", 1);
 
-        // The entry for comparison, or the one the next chunk is compared with, is not what the leader has.
+        // Forge the first or the last entry of the chunk. These entries are compared with the adjacent chunks.
         var request = _cluster.Take("D", "B").Select(m => ReplayMessage.Read(m, true)).OfType<ReplayMessage.FetchRequest>().Single();
         LogEntry[] entries = [.. _cluster["B"].Log.GetRange(request.Range)];
         entries[forged] = entries[forged] with { Bytes = JournalMachine.Encode("forged") };
@@ -255,7 +255,7 @@ public sealed class RaftCatchUpTests
         AvailableScheduleTests.Elect(_cluster, "Y");
         _cluster.Execute("Y", "same", "c", "d", "e");
 
-        // B gets a part of Y's log, behind a beginning that is the same in both.
+        // B fetches part of Y's log, after a prefix that is identical in both logs.
         _cluster.Isolate("B");
         _cluster.Bond("B", "Y");
         _cluster.TimeOut("B");
@@ -296,7 +296,7 @@ public sealed class RaftCatchUpTests
         _cluster.Step(_cluster["Y"], "tickets", n => n.Core.SetAuthorized(true, n.Now, n.Effects));
         AvailableScheduleTests.Elect(_cluster, "Y");
 
-        // D begins to follow A, which follows Y before it is asked for its entry.
+        // D starts to follow A, but A adopts Y's log before D's request arrives.
         _cluster.Isolate("A");
         _cluster.Bond("A", "D");
         _cluster.Deliver("A", "D");
@@ -315,7 +315,7 @@ public sealed class RaftCatchUpTests
         Assert.Empty(node.Commanded);
         Assert.False(node.Core.Online);
 
-        // B still has the founding of A.
+        // B still has A's original lineage.
         AvailableScheduleTests.Elect(_cluster, "B");
         _cluster.Mesh();
         var leader = _cluster.Converge();
@@ -340,7 +340,7 @@ public sealed class RaftCatchUpTests
         _cluster.Step(_cluster["Y"], "tickets", n => n.Core.SetAuthorized(true, n.Now, n.Effects));
         AvailableScheduleTests.Elect(_cluster, "Y");
 
-        // B hears nothing of it.
+        // A adopts Y's log while B is cut off.
         _cluster.Cut("A", "B");
         _cluster.Bond("A", "Y");
         _cluster.Settle();
@@ -370,7 +370,7 @@ public sealed class RaftCatchUpTests
         _cluster.Settle();
         for (var i = 0; i < 2; i++)
         {
-            // A founds a greater history than B's.
+            // Raise A's term above B's, so that A's log wins.
             _cluster.Step(_cluster["A"], "tickets", n => n.Core.SetAuthorized(false, n.Now, n.Effects));
             _cluster.Step(_cluster["A"], "tickets", n => n.Core.SetAuthorized(true, n.Now, n.Effects));
             while (!_cluster["A"].IsLeader || _cluster["A"].Core.Term <= _cluster["B"].Core.Term)
@@ -410,7 +410,7 @@ public sealed class RaftCatchUpTests
         _cluster.Settle();
         Assert.Equal(Lineage.Of(new GroupMember(_cluster["A"].Peer, Incarnation.None)), _cluster["B"].Core.BootstrapLineage);
 
-        // Over a new bond it has to be compared again.
+        // A new bond requires a new comparison.
         _cluster.Unbond("A", "B");
         var seen = new List<string>();
         _cluster.Trace = seen.Add;
@@ -418,7 +418,7 @@ public sealed class RaftCatchUpTests
         _cluster.Settle();
         AvailableScheduleTests.AssertAll(_cluster, "x1", "x2");
 
-        // What it has, and the entries.
+        // One availability response and one fetch response.
         Assert.Equal(2, seen.Count(line => line == "B <- A StateSync"));
         var catchUps = _cluster["B"].Events.OfType<RaftEvent.CatchUpStarted>().Count();
         _cluster.Execute("A", "x3");
@@ -467,7 +467,7 @@ public sealed class RaftCatchUpTests
             _cluster.Deliver("D", name);
         }
 
-        // An answer is the last thing each of them said.
+        // The availability response is the last message on each link.
         Assert.Equal(LogRange.Of(0, 3), Availability("A"));
         Assert.Equal(LogRange.Of(0, 2), Availability("B"));
         _cluster.Inject("A", "D", [(byte)RaftMessageKind.StateSync, 0]);
@@ -500,7 +500,7 @@ public sealed class RaftCatchUpTests
             Assert.True(_cluster[other].Core.IsCatchingUp);
         }
 
-        // It goes on answering, and its bonds stay alive.
+        // A steps down, but still responds and keeps its bonds alive.
         _cluster.Authorize("A", isAuthorized: false);
         for (var i = 0; i < 120 && !_cluster.Leaders.Any(); i++)
         {

@@ -8,7 +8,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>Every vector of the categories raft and sync, and those of extension that are Raft messages or entries, both ways.</summary>
+/// <summary>
+/// Encodes and decodes all test vectors of the categories raft and sync, and the Raft messages and entries of the category extension.
+/// </summary>
 public sealed class RaftCodecTests
 {
     private static readonly VectorFile Vectors = VectorFile.Load("groups.json");
@@ -51,7 +53,7 @@ public sealed class RaftCodecTests
             RaftFrames.AppendEntries(new Term(3), Leader, Cursor(3, 202), [], 0, new LogIndex(202), round));
         Assert.Equal(round, ReadEntries("extension/ae-round").Tail);
 
-        // A plain peer's tail is not looked at.
+        // Trailing extensions from a plain peer are ignored.
         Assert.True(AppendEntries.TryRead(Message("extension/ae-round"), false, out var plain));
         Assert.Equal(default, plain.Tail);
     }
@@ -146,7 +148,7 @@ public sealed class RaftCodecTests
             Assert.Equal((kind, subject), (read.Change, read.Subject));
             Assert.Equal(vector.Expected, new ConfigEntry(kind, subject, new VoterSet(roster.Reverse())).Encode().ToArray());
 
-            // Of no other size of group.
+            // The entry is invalid for a different voter count.
             Assert.False(ConfigEntry.IsWellFormed(vector.Expected, 4));
         }
 
@@ -216,7 +218,7 @@ public sealed class RaftCodecTests
     [InlineData("050001222222222222222222222222222222222222222222222222222222222222222200000000", true)]
     [InlineData("050000222222222222222222222222222222222222222222222222222222222222222200000000", false)] // term 0
     [InlineData("050001222222222222222222222222222222222222222222222222222222222222222200010000", false)] // index without term
-    [InlineData("050001222222222222222222222222222222222222222222222222222222222222222202010000", false)] // previous of a later term
+    [InlineData("050001222222222222222222222222222222222222222222222222222222222222222202010000", false)] // previous entry has a later term
     [InlineData("0500012222222222222222222222222222222222222222222222222222222222222222000080808010", false)] // count beyond the input
     [InlineData("0500808080808080808080012222222222222222222222222222222222222222222222222222222222222222000000", false)] // huge term
     [InlineData("0501010004", false)] // unknown vote
@@ -233,11 +235,11 @@ public sealed class RaftCodecTests
     [Theory]
     [InlineData("1102ac02", true)]
     [InlineData("7f00", true)] // unknown, skipped
-    [InlineData("1102ac021102ac02", false)] // twice
-    [InlineData("1103ac02", false)] // cut
+    [InlineData("1102ac021102ac02", false)] // duplicate field
+    [InlineData("1103ac02", false)] // truncated
     [InlineData("11", false)]
     [InlineData("1102ac", false)]
-    [InlineData("1103ac0200", false)] // a value with something behind it
+    [InlineData("1103ac0200", false)] // trailing byte in the value
     [InlineData("1001ff", false)] // a lineage is 32 bytes
     public void Tails(string hex, bool isGood)
     {

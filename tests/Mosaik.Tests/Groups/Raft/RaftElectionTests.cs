@@ -61,7 +61,7 @@ public sealed class RaftElectionTests
         _cluster.Deliver("A", "B");
         Assert.Equal(_cluster["A"].Member, young.Core.VotedFor);
 
-        // One abstained: the quorum of the rest is the candidate itself.
+        // B abstained, so the candidate alone is a quorum of the remaining members.
         _cluster.Deliver("B", "A");
         Assert.True(_cluster["A"].IsLeader);
         Assert.Equal(1, _cluster["A"].Core.CommitteeSize);
@@ -171,7 +171,7 @@ public sealed class RaftElectionTests
         _cluster.Feed("A", "x1");
         _cluster.Settle();
 
-        // A heartbeat whose entry before is the first one, while two more are in B's log.
+        // A heartbeat with previous index 1, while B's log has three entries.
         _cluster.Feed("A", "x2", "x3");
         _cluster.Deliver("A", "B");
         _cluster.Drop("B", "A");

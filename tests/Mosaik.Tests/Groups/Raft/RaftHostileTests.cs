@@ -9,7 +9,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>Messages that no honest member sends: the bond closes with 400, or nothing happens.</summary>
+/// <summary>Messages that no correct member sends. They close the bond with a protocol violation (400), or are ignored.</summary>
 public sealed class RaftHostileTests
 {
     private readonly RaftCluster _cluster = new();

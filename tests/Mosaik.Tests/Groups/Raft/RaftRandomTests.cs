@@ -4,14 +4,14 @@ using Mosaik.Testing;
 namespace Mosaik.Tests.Groups.Raft;
 
 /// <summary>
-/// Pseudo-random schedules, few of them: the simulator runs many. Every step
-/// checks Election Safety, state = committed log, and in Majority that nobody commits another entry.
+/// A small sample of random schedules; the simulator runs many more. Every step checks Election Safety, that the state equals the committed
+/// log, and in Majority that all nodes commit the same entries.
 /// </summary>
 public sealed class RaftRandomTests
 {
     private const int Steps = 600;
 
-    // More seeds on demand, for whoever changes the core.
+    // Set these variables to run more seeds after changing the core.
     private static readonly int Seeds = int.TryParse(Environment.GetEnvironmentVariable("MOSAIK_RAFT_SEEDS"), out var n) ? n : 60;
 
     private static readonly int FirstSeed =
@@ -115,7 +115,7 @@ public sealed class RaftRandomTests
             Assert.All(cluster.Nodes, n => Assert.Equal(voters, n.Core.Voters.Count));
     }
 
-    // Only while of every roster in force anywhere a quorum keeps its memory.
+    // Restarts a node only if a quorum of every node's current voter set retains its state.
     private static void TryRestart(RaftCluster cluster, string name)
     {
         var survivors = cluster.Nodes.Where(n => n.Name != name).Select(n => n.Member).ToHashSet();
@@ -223,7 +223,7 @@ public sealed class RaftRandomTests
                 ClusterNode[] all = [.. cluster.Nodes];
                 var next = all[random.NextBelow(all.Length)];
 
-                // Time passes for all of them, so nobody takes a leader of long ago for a live one.
+                // Advance all clocks, so that no node still considers an old leader alive.
                 foreach (var node in all)
                     node.Now += node == next ? TimeSpan.Zero : node.Settings.ElectionTimeout;
                 cluster.TimeOut(next.Name);
@@ -241,7 +241,7 @@ public sealed class RaftRandomTests
         Assert.True(last.Commands[token].IsDone);
         AvailableScheduleTests.AssertAll(cluster, [.. last.Commanded]);
 
-        // Forwarded calls whose answer was lost with a bond end in time.
+        // Forwarded calls whose response was lost with a bond must time out.
         foreach (var node in cluster.Nodes.Where(n => !n.IsLeader).ToArray())
         {
             node.Now += TimeSpan.FromSeconds(2);

@@ -69,7 +69,7 @@ public sealed class ReplacementScheduleTests
 
         Assert.DoesNotContain(_cluster.Leaders, l => l.Name != "V0");
 
-        // Even with a third Voter process they are only three of which one is bonded to neither.
+        // Once V0 reconnects, the original group resumes and adds the restarted V1.
         _cluster.Pass("V0", TimeSpan.FromSeconds(3));
         _cluster.Mesh();
         _cluster.Converge();
@@ -170,7 +170,7 @@ public sealed class ReplacementScheduleTests
         WaitForReplacementDelay("A", before);
         Assert.Equal(4, _cluster["A"].Core.CurrentVoters.Count);
 
-        // The ADD is committed on A, B, S; A's REMOVE C stays with itself.
+        // A, B and S commit the addition of S. The removal of C stays only in A's log.
         _cluster.Deliver("A", "B");
         _cluster.Deliver("A", "S");
         _cluster.Deliver("B", "A");
@@ -290,7 +290,7 @@ public sealed class ReplacementScheduleTests
         _cluster.Mesh();
         _cluster.Settle();
 
-        // B says good-bye, ADD C is appended, B is back before it commits, C is gone.
+        // B leaves gracefully, and A appends the addition of C. Before that commits, B returns and C disconnects.
         _cluster.Unbond("A", "B", departed: _cluster["B"]);
         Assert.Equal(3, _cluster["A"].Core.CurrentVoters.Count);
         _cluster.Bond("A", "B");
@@ -459,7 +459,7 @@ public sealed class ReplacementScheduleTests
         return (added, removed);
     }
 
-    // {A, B, C} founded, C without bonds until A has appended, but not sent, the entry that adds the spare.
+    // Bootstraps A, B and C, and isolates C until A has appended, but not delivered, the entry that adds the standby voter.
     private void AddInFlight(string spare)
     {
         MajorityScheduleTests.Found(_cluster, 3, "A", "B", "C");

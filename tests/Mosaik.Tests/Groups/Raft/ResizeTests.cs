@@ -32,7 +32,7 @@ public sealed class ResizeTests
         stage.Join("D");
         AssertSize(stage, 3);
 
-        // It is the only opinion that a leader without bonds hears.
+        // An isolated leader sees only its own setting, and must not act on it.
         stage.Cluster.Isolate("A");
         Assert.False(stage["A"].Core.IsResized);
     }

@@ -5,13 +5,16 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>Cores of a Majority group, each named by one letter, that announce departures, voter counts and zones. A leads first.</summary>
+/// <summary>
+/// A Majority cluster for tests of voter changes. Each core is named by one letter and announces its departure, voter count and zone. A is
+/// the first leader.
+/// </summary>
 internal sealed class RosterStage
 {
     private readonly int _voters;
     private readonly string _disks;
 
-    /// <param name="voters">The names of the first roster.</param>
+    /// <param name="voters">The names of the initial voters.</param>
     /// <param name="configure">Changes the settings of these members.</param>
     /// <param name="outdated">The names of members of an earlier version.</param>
     /// <param name="disks">The names of members with a disk.</param>
@@ -30,7 +33,7 @@ internal sealed class RosterStage
 
     public ClusterNode Leader => Cluster.Leaders.Single();
 
-    /// <summary>The names in the leader's committed roster.</summary>
+    /// <summary>The names in the leader's committed voter set.</summary>
     public string VoterSet => string.Concat(Leader.Core.Voters.Select(static m => Encoding.UTF8.GetString(m.PeerId.AsSpan()[..1])));
 
     public ClusterNode this[string name] => Cluster[name];
@@ -52,7 +55,7 @@ internal sealed class RosterStage
             Cluster.Step(Cluster[name], "begins to leave", static n => n.Core.BeginLeaving(n.Now, n.Effects));
     }
 
-    /// <summary>Members go as their drivers make them, as soon as they may. No timer fires.</summary>
+    /// <summary>Completes the departure of announced members, as their drivers would. No timer fires.</summary>
     public void Depart(string names)
     {
         foreach (var name in Names(names))

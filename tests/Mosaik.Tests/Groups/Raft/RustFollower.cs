@@ -6,13 +6,11 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>
-/// A follower that treats messages as one of the Rust implementation does, as far as its leader and its sources can tell.
-/// </summary>
+/// <summary>A model of the externally visible behavior of a Rust mosaik follower.</summary>
 /// <remarks>
-/// Behind its leader it asks every bond once what there is, shares out what it lacks in ranges that do not overlap, and
-/// appends the answers in order. It never compares, asks nobody twice, and takes every answer for the whole of what it asked
-/// for. What its leader sends meanwhile has to be without a hole: otherwise its group task ends, here with an exception.
+/// When the follower lags, it asks each peer once for its available range, requests the missing entries in disjoint ranges, and appends the
+/// responses in order. It never compares entries or retries, and it assumes that each response is complete. A gap in the entries that the
+/// leader sends meanwhile terminates the Rust group task; this model throws instead.
 /// </remarks>
 internal sealed class RustFollower(ulong batchSize)
 {
@@ -30,7 +28,7 @@ internal sealed class RustFollower(ulong batchSize)
 
     public bool IsCatchingUp => _session is not null;
 
-    /// <summary>What it sends, to whom; taken by the test.</summary>
+    /// <summary>The outgoing messages, which the test delivers.</summary>
     public Queue<(string To, byte[] Message)> Outbox { get; } = [];
 
     /// <summary>Ranges that it asked for.</summary>
@@ -59,7 +57,7 @@ internal sealed class RustFollower(ulong batchSize)
                 Send(from, RaftFrames.RequestVoteResponse(Term, vote));
                 break;
             case RaftMessageKind.StateSync when _session is { } session:
-                session.Receive(from, ReplayMessage.Read(message, false)!);   // what we send can be read
+                session.Receive(from, ReplayMessage.Read(message, false)!);   // the messages under test are well-formed
                 break;
         }
 
@@ -157,7 +155,7 @@ internal sealed class RustFollower(ulong batchSize)
             }
         }
 
-        /// <summary>Takes in what follows and asks for more; true when it is over.</summary>
+        /// <summary>Appends the contiguous fetched entries and requests more. Returns true when the catch-up is complete.</summary>
         public bool Poll()
         {
             while (_fetched.Count > 0 && _fetched.First().Key == _next)
@@ -204,7 +202,7 @@ internal sealed class RustFollower(ulong batchSize)
             }
         }
 
-        // Behind everything that is under way or has arrived, in order.
+        // Skips the ranges that are already requested or fetched.
         private ulong Skip(ulong next)
         {
             foreach (var range in _open.Values.Concat(_fetched.Select(f => LogRange.Of(f.Key, f.Value.End))).OrderBy(r => r.Start.Value))

@@ -7,7 +7,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>Members that catch up by the tail of the log, or by the state.</summary>
+/// <summary>Catch-up from the retained log tail or from a snapshot.</summary>
 public sealed class SnapshotTests
 {
     private readonly RaftCluster _cluster = new() { ChecksState = false };
@@ -47,7 +47,7 @@ public sealed class SnapshotTests
         {
             foreach ((var from, var to) in loaded)
                 _cluster.Deliver(from, to, 1);
-            _cluster.Pass("B", TimeSpan.Zero); // it serves one piece per turn
+            _cluster.Pass("B", TimeSpan.Zero); // B serves one chunk per turn
             most = Math.Max(most, _cluster.InFlight("D", "B") + _cluster.InFlight("B", "D"));
         }
 
@@ -93,7 +93,7 @@ public sealed class SnapshotTests
     }
 
     [Theory]
-    [InlineData(3), InlineData(30), InlineData(100)] // the last: the leader's log does not go back to the parting
+    [InlineData(3), InlineData(30), InlineData(100)] // with 100, the leader has pruned the point of divergence
     public void What_a_lonely_leader_committed_is_taken_back(int others)
     {
         Start(0, tail: 50, "A", "B", "C");
@@ -126,7 +126,7 @@ public sealed class SnapshotTests
         Pass(20);
         Assert.True(_cluster["O"].Core.Online);
         if (again == 0)
-            Execute("A", 1); // there is no state to fetch before
+            Execute("A", 1); // before this, there is no snapshot to fetch
         Pass(1);
         AssertEqual();
         Assert.Single(_cluster["O"].Divergences);
@@ -160,7 +160,7 @@ public sealed class SnapshotTests
             _cluster.Execute("A", "x");
         Assert.Equal(100UL - Kept, node.Log.Available.Start.Value);
 
-        // The state of another history, which is behind the own one; then as many entries as catch up with it.
+        // Install another history's snapshot at a lower index, then append entries beyond the old end of the log.
         var peer = new BondView(1, new GroupMember(PeerId.FromRawUnchecked(new byte[PeerId.Length]), Incarnation.None), true, true);
         var anchor = new LogCursor(node.Core.Term, new LogIndex(90));
         _cluster.Step(node, "install", n => ((ICatchUpHost)n.Core).Install(peer, anchor, null, null));
@@ -178,7 +178,7 @@ public sealed class SnapshotTests
         foreach (var command in (string[])["x1", "x2", "x3", "x4"])
             last = _cluster.Execute("A", command);
 
-        // B has all of them and has heard of no commit; C knows that all but the last are committed.
+        // B has all four entries but knows of no commit. C knows that all but the last are committed.
         _cluster.Deliver("A", "B");
         _cluster.Deliver("B", "A");
         _cluster.Deliver("A", "C", 3);
@@ -188,7 +188,7 @@ public sealed class SnapshotTests
         Assert.True(_cluster["A"].Commands[last].IsDone);
         Assert.Equal(_cluster["A"].Core.Committed.Index.Previous, _cluster["C"].Core.Committed.Index);
 
-        // B misses an entry, and what it has committed is pruned elsewhere.
+        // B misses an entry, and the other members have pruned their logs past B's committed index.
         _cluster.Unbond("A", "B");
         _cluster.Execute("A", "x5");
         _cluster.Bond("A", "B");
@@ -197,7 +197,7 @@ public sealed class SnapshotTests
             _cluster.Deliver("A", "B");
             _cluster.Deliver("B", "A");
             _cluster.Deliver("B", "C");
-            _cluster.Pass("C", TimeSpan.Zero); // it serves one piece per turn
+            _cluster.Pass("C", TimeSpan.Zero); // C serves one chunk per turn
             _cluster.Deliver("C", "B");
         }
 
@@ -227,7 +227,7 @@ public sealed class SnapshotTests
             foreach (var name in names)
                 _cluster.Deliver(name, "D");
 
-            // What is on its way to D arrives in parts; the others hear each other at once.
+            // Messages to D arrive slowly, in parts. Other messages arrive immediately.
             for (var second = 0; second < 20; second++)
             {
                 _cluster.Deliver("A", "B");
@@ -311,7 +311,7 @@ public sealed class SnapshotTests
         _cluster.Settle();
     }
 
-    /// <summary>Time passes everywhere, and everything arrives.</summary>
+    /// <summary>Advances all clocks and delivers all messages.</summary>
     private void Pass(int seconds)
     {
         for (var i = 0; i < 10 * seconds; i++)
@@ -329,7 +329,7 @@ public sealed class SnapshotTests
         Assert.All(_cluster.Nodes, n => Assert.True(n.Core.Online));
     }
 
-    /// <summary>Saves a machine of the cluster, three commands a piece.</summary>
+    /// <summary>Snapshots a node's state machine, with three commands per chunk.</summary>
     private sealed class Store(Func<JournalMachine> machine) : IStateStore
     {
         public int Saves { get; private set; }

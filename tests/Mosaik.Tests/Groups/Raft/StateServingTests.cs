@@ -4,7 +4,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>What a member does for those that come late, beside its other work.</summary>
+/// <summary>A member serves snapshots without blocking its other work.</summary>
 public sealed class StateServingTests
 {
     private const ulong Transfer = 7;
@@ -43,7 +43,7 @@ public sealed class StateServingTests
     private List<StateMessage> Answers() =>
         [.. _cluster.Take("A", "B").Where(m => (RaftMessageKind)m[0] == RaftMessageKind.StateSync).Select(m => StateMessage.Read(m, 0)!)];
 
-    /// <summary>The pieces that were sent; -1 = the end.</summary>
+    /// <summary>Returns the numbers of the chunks that were sent. The end marker is -1.</summary>
     private List<int> Numbers() => [.. Answers().Cast<StateMessage.Piece>().Select(p => p.IsEnd ? -1 : p.Bytes.Span[0])];
 
     private sealed class Store : IStateStore, ISnapshotReader

@@ -7,8 +7,8 @@ using Mosaik.Simulation.Raft.Cluster;
 namespace Mosaik.Tests.Groups.Raft;
 
 /// <summary>
-/// What a state sync that installs states may ask of the core: pruning, feeding, installing. The scheme here copies the
-/// state over a shared reference as soon as it is asked for.
+/// The core operations that a snapshot-based sync scheme uses: prune, feed and install. The test scheme copies the leader's state directly
+/// through a shared reference.
 /// </summary>
 public sealed class StateSyncTests
 {

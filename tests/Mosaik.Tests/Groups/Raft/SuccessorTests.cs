@@ -5,9 +5,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Groups.Raft;
 
-/// <summary>
-/// A process that comes back under its name is another process, also where its predecessor led.
-/// </summary>
+/// <summary>A process that restarts with the same peer id is a new member, even if its predecessor was the leader.</summary>
 public sealed class SuccessorTests
 {
     private readonly RaftCluster _cluster = new();
@@ -25,7 +23,7 @@ public sealed class SuccessorTests
     [Fact]
     public void One_that_leads_in_the_term_of_its_predecessor_is_a_rival()
     {
-        // The others still wait for A when its successor, which has found nobody, leads itself in the founding term.
+        // The others still follow the old A, while the restarted A finds no peers and elects itself in the bootstrap term.
         _cluster.Restart("A");
         _cluster.TimeOut("A");
         Assert.Equal(_cluster["B"].Core.Term, _cluster["A"].Core.Term);

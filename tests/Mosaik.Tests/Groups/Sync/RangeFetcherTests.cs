@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Sync;
 
-/// <summary>What is missing, who was asked for it, and the order in which parts come out.</summary>
+/// <summary>Tracking of missing and requested ranges, and their delivery in order.</summary>
 public sealed class RangeFetcherTests
 {
     private static readonly PeerId[] Peers = [.. Enumerable.Range(0, 3).Select(i => SecretKey.FromText($"{i}").PeerId).Order()];

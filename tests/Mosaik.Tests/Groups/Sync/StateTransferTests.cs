@@ -8,7 +8,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Groups.Sync;
 
-/// <summary>Machines whose states travel by a protocol of their own.</summary>
+/// <summary>State machines that transfer their state over a custom protocol.</summary>
 public sealed class StateTransferTests : IDisposable
 {
     private static readonly GroupKey Key = GroupKey.FromSecret("transfer");
@@ -150,7 +150,7 @@ public sealed class StateTransferTests : IDisposable
             (All, Loads) = ([.. pieces.Select(static piece => Encoding.UTF8.GetString(piece.Span))], Loads + 1);
     }
 
-    /// <summary>Notes are only added, so their number names a state.</summary>
+    /// <summary>Notes are append-only, so their count identifies a state.</summary>
     private sealed class FetchedNotes(Network node, Func<int, CancellationToken, Task>? beforeFetch) : Notes, IStateTransfer
     {
         public List<PeerId> Sources { get; } = [];

@@ -5,7 +5,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Tests.Groups.Traces;
 
-/// <summary>Notes about traces meet what was applied, in any order, and nothing is kept for ever.</summary>
+/// <summary>Trace records are matched with applied batches in any arrival order, with bounded retention.</summary>
 public sealed class TraceLedgerTests
 {
     private static readonly TimeSpan Later = TraceCorrelator.Retention;

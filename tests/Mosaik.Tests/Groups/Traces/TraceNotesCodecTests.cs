@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Groups.Traces;
 
-/// <summary>Notes about traces as bytes.</summary>
+/// <summary>The wire format of trace records.</summary>
 public sealed class TraceNotesCodecTests
 {
     private const string Vector =
