@@ -4,16 +4,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Simulation.Discovery;
 
 /// <summary>
-/// Follows the events of one process and judges each of them against everything seen before, here and elsewhere:
-/// versions only grow (DI-3), one version is one content (DI-4), what has departed does not come back (DI-2), and the
-/// events tell what the catalog holds (DI-6).
+/// Checks each discovery event of one process against the history of all nodes: versions only increase (DI-3), equal versions have equal
+/// content (DI-4), departed runs do not reappear (DI-2), and the events match the catalog (DI-6).
 /// </summary>
 internal sealed class CatalogObserver(SimulatedNode node, WorldFacts facts, DiscoveryPlan plan, EventLog log)
 {
     private readonly Dictionary<PeerId, PeerVersion> _last = [];
     private readonly SortedSet<PeerId> _known = [];
 
-    /// <summary>The peers that are there, as the events tell it.</summary>
+    /// <summary>The peers that are present according to the events.</summary>
     public IReadOnlyCollection<PeerId> Known => _known;
 
     public async Task FollowAsync(IAsyncEnumerable<DiscoveryEvent> events)
@@ -62,9 +61,9 @@ internal sealed class CatalogObserver(SimulatedNode node, WorldFacts facts, Disc
         if (!_known.Remove(id))
             facts.Fail("DI-6", $"n{node.Index} hears of the departure of n{facts.IndexOf(id)}, which it does not know");
         facts.JudgeDeparture(node, id, _last.GetValueOrDefault(id));
-        // Once its entry has gone stale, a run that seems to have started earlier is taken for what it is: the one that lives.
-        // By a wrong clock of the observer an entry goes stale that is not, and the same one comes back. Plain nodes remember no
-        // departures: they bring one back that was forgotten here.
+        // An older version may reappear in three cases. Once an entry expires, the live run is accepted even if its start time is earlier.
+        // An observer with a wrong clock expires a valid entry and receives it again. Plain (Rust-like) nodes do not record departures, so
+        // they gossip removed entries back.
         if (facts.IndexOf(id) is >= 0 and var index && (plan.IsMixed || plan.HasWrongClock(index) || plan.HasWrongClock(node.Index)))
             _last.Remove(id);
     }

@@ -4,7 +4,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Discovery;
 
-/// <summary>In which order and rhythm the nodes start.</summary>
+/// <summary>The order and timing of node starts.</summary>
 internal enum StartPattern
 {
     /// <summary>All in the same instant.</summary>
@@ -20,7 +20,7 @@ internal enum StartPattern
     FirstLast,
 }
 
-/// <summary>Whom a node is told of at its start.</summary>
+/// <summary>Which bootstrap peers a node is configured with.</summary>
 internal enum BootstrapPattern
 {
     /// <summary>The first node only.</summary>
@@ -29,22 +29,22 @@ internal enum BootstrapPattern
     /// <summary>The first three nodes, which know each other.</summary>
     Three,
 
-    /// <summary>One node that came earlier, whichever.</summary>
+    /// <summary>One random node with a lower index.</summary>
     Chain,
 }
 
 /// <summary>Everything that a seed decides before the run begins.</summary>
 internal sealed class DiscoveryPlan
 {
-    /// <summary>Raised when the same seed would mean another run.</summary>
+    /// <summary>Increment this when a change makes the same seed produce a different run.</summary>
     public const int Version = 5;
 
     private const int LargestWithFaults = 100;
 
-    // A dial that nobody answers ends after 10 s; within the first 10 s the next one follows after 8 s and a fifth.
+    // An unanswered dial times out after 10 s. Within the first 10 s, the retry delay is up to 8 s plus 20%.
     private static readonly TimeSpan LongestRetry = TimeSpan.FromSeconds(20);
 
-    // Skews stay within a third of the tolerated drift, for two nodes may be off in opposite directions.
+    // Skew stays within a third of the tolerated drift, because two nodes may be off in opposite directions.
     private static readonly TimeSpan LargestSkew = TimeSpan.FromSeconds(3);
 
     public DiscoveryPlan(SimulationRandom random, int? nodes, bool isMixed = false)
@@ -54,7 +54,7 @@ internal sealed class DiscoveryPlan
         HasFaults = NodeCount <= LargestWithFaults;
         Starts = Pick<StartPattern>(random);
         Bootstraps = Pick<BootstrapPattern>(random);
-        // Keep-alives begin after 7.5 s, and those of a thousand nodes are a million messages each time.
+        // Keep-alives start after 7.5 s, and with a thousand nodes each round costs a million messages.
         StartsSpread = TimeSpan.FromSeconds(1 + random.NextBelow(HasFaults ? 10 : 4));
         var isSkewed = random.NextBelow(2) == 0;
         for (var i = 0; i < NodeCount + MaxJoins; i++)
@@ -66,19 +66,19 @@ internal sealed class DiscoveryPlan
         }
         if (!HasFaults)
             return;
-        // Short lives of entries make purging part of every run; they are what users set in tests of their own.
+        // Short entry lifetimes make every run exercise purging. Users set similar values in their tests.
         (var purge, var announce) = ((int, int)[])[(30, 10), (60, 15), (90, 15), (300, 15)] is var choices
             ? choices[random.NextBelow(choices.Length)] : default;
         Discovery = Discovery with { PurgeAfter = TimeSpan.FromSeconds(purge), AnnounceInterval = TimeSpan.FromSeconds(announce) };
         Faults.AddRange(FaultPlanner.Draw(this, random));
 
-        // Plain nodes keep an entry from the future until that time has come.
+        // Plain (Rust-like) nodes keep a future-dated entry until its timestamp has passed.
         if (isMixed)
             Faults.RemoveAll(static fault => fault is DiscoveryFault.WrongClock or DiscoveryFault.HastyClock);
         FaultsEnd = Faults.Count == 0 ? TimeSpan.Zero : Faults.Max(static fault => fault.At + fault.Duration);
     }
 
-    /// <summary>Nodes that may join while there are faults.</summary>
+    /// <summary>The maximum number of nodes that join during the fault phase.</summary>
     public const int MaxJoins = 4;
 
     public int NodeCount { get; }
@@ -94,30 +94,32 @@ internal sealed class DiscoveryPlan
     /// <summary>Per node: the rate and the offset of its clock.</summary>
     public List<(double Rate, TimeSpan Offset)> Clocks { get; } = [];
 
-    /// <summary>Per node: whom it is told of.</summary>
+    /// <summary>Per node: its bootstrap peers.</summary>
     public List<int[]> BootstrapOf { get; } = [];
 
-    /// <summary>Per node: when it starts. Only in <see cref="StartPattern.FirstLast"/> is a way in there after who needs it.</summary>
+    /// <summary>
+    /// Per node: its start time. Only with <see cref="StartPattern.FirstLast"/> does a bootstrap peer start after the nodes that need it.
+    /// </summary>
     public List<TimeSpan> StartAt { get; } = [];
 
     public DiscoveryOptions Discovery { get; } = new() { EventsBacklog = 100_000, RttProbe = RttProbe.Never };
 
-    /// <summary>Whether half of the nodes are plain.</summary>
+    /// <summary>Whether half of the nodes are plain, that is, emulate Rust nodes.</summary>
     public bool IsMixed { get; }
 
     /// <summary>
-    /// How much longer everything may take where there are plain nodes: what misses one of them comes with its next announcement, or
-    /// when it is missed.
+    /// The extra time allowed in a mixed network, where a lost update may be recovered only at a plain node's next announcement, or when
+    /// that announcement is overdue.
     /// </summary>
     public TimeSpan Patience => IsMixed ? LongestPlainInterval + TimeSpan.FromSeconds(10) : TimeSpan.Zero;
 
-    /// <summary>The longest that a Rust node takes from one announcement to the next.</summary>
+    /// <summary>The longest interval between two announcements of a Rust node.</summary>
     public static TimeSpan LongestPlainInterval { get; } = TimeSpan.FromSeconds(67.5);
 
     /// <summary>Whether a node behaves as a Rust node does.</summary>
     public bool IsPlain(int node) => IsMixed && node % 2 == 1;
 
-    /// <summary>The settings of one node. Those of Rust nodes are their defaults.</summary>
+    /// <summary>Returns a node's options. Plain nodes use the Rust defaults.</summary>
     public DiscoveryOptions DiscoveryOf(int node) => !IsPlain(node) ? Discovery : Discovery with
     {
         AnnounceInterval = TimeSpan.FromSeconds(45),
@@ -125,29 +127,29 @@ internal sealed class DiscoveryPlan
         Gossip = new GossipOptions { EmulatesRust = true },
     };
 
-    /// <summary>How long an entry counts on a Rust node.</summary>
+    /// <summary>The lifetime of a peer entry on a Rust node.</summary>
     public static TimeSpan PlainPurge { get; } = TimeSpan.FromSeconds(300);
 
-    /// <summary>10 to 50 ms.</summary>
+    /// <summary>A lossless link with a latency of 10 to 50 ms.</summary>
     public LinkConditions CleanLink { get; } =
         new() { MinLatency = TimeSpan.FromMilliseconds(10), MaxLatency = TimeSpan.FromMilliseconds(50) };
 
-    /// <summary>What goes wrong, and when, counted from the convergence after the start.</summary>
+    /// <summary>The faults to inject. Their times are relative to the initial convergence.</summary>
     public List<DiscoveryFault> Faults { get; } = [];
 
     public TimeSpan FaultsEnd { get; }
 
-    /// <summary>Nodes that others depend on as their way in are restarted, never lost for good.</summary>
+    /// <summary>Whether the node is another node's bootstrap peer. Such nodes are always restarted after a fault.</summary>
     public bool IsBootstrap(int node) => BootstrapOf.Exists(peers => peers.Contains(node));
 
-    /// <summary>A node that runs with a wrong clock for a while.</summary>
+    /// <summary>Whether a fault gives the node a wrong clock at some point.</summary>
     public bool HasWrongClock(int node) => Faults.Exists(
         fault => (fault is DiscoveryFault.WrongClock wrong && wrong.Node == node) || (fault is DiscoveryFault.HastyClock hasty && hasty.Node == node));
 
-    /// <summary>How long after the last start all must know all.</summary>
+    /// <summary>The time limit for all catalogs to converge after the last node starts.</summary>
     public TimeSpan StartBound => JoinBound + (Starts == StartPattern.FirstLast ? LongestRetry : TimeSpan.Zero);
 
-    /// <summary>How long after one has joined all must know it.</summary>
+    /// <summary>The time limit for all nodes to discover a joining node.</summary>
     public TimeSpan JoinBound => TimeSpan.FromSeconds(NodeCount <= 10 ? 2 : NodeCount <= 100 ? 5 : 20);
 
     public override string ToString() =>

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Discovery;
 
-// What is measured and judged while nothing goes wrong.
+// Measurements and checks for the fault-free phases.
 internal sealed partial class DiscoveryWorld
 {
     private static readonly TimeSpan Settling = TimeSpan.FromSeconds(60);
@@ -11,7 +11,7 @@ internal sealed partial class DiscoveryWorld
 
     private (TimeSpan At, long Messages, long Bytes) _trafficMark;
 
-    /// <summary>The longest that a crashed node may be listed.</summary>
+    /// <summary>Waits until the entries of stopped nodes must have expired, then checks that no catalog lists them.</summary>
     private async Task ForgetTheDeadAsync()
     {
         while (_nodes.Exists(node => node is { IsWanted: false, EndedAt: not null } && !_facts.MustBeForgotten(node)))
@@ -20,25 +20,25 @@ internal sealed partial class DiscoveryWorld
         {
             foreach (var dead in _nodes.Where(_facts.MustBeForgotten))
             {
-                if (node.State!.Signed.ContainsKey(dead.Id)) // live, and started: they have converged
+                if (node.State!.Signed.ContainsKey(dead.Id)) // all live nodes have started and converged
                     _facts.Fail("DI-1", $"n{node.Index} still lists n{dead.Index}, which ended at {dead.EndedAt}");
             }
         }
     }
 
-    /// <summary>Keep-alives reach everybody, and everybody has neighbors to hear them from.</summary>
+    /// <summary>Checks that every node has gossip neighbors and a recent keep-alive from every peer.</summary>
     private void CheckFresh()
     {
         var options = _plan.Discovery;
         var oldest = (options.AnnounceInterval * (1 + options.AnnounceJitter)) + OneChangeBound + _plan.Patience;
         foreach (var node in Live)
         {
-            var driver = node.Process!.Discovery.Driver; // they have converged
+            var driver = node.Process!.Discovery.Driver; // all nodes have converged
             if (driver.Neighbors.Count == 0 && Live.Skip(1).Any())
                 _facts.Fail("GO-4", $"n{node.Index} has no neighbor; {_plan}");
             foreach (var subject in Live.Where(subject => subject != node))
             {
-                // By the clock of who signed it.
+                // The age is measured on the signer's clock.
                 var age = subject.Clock.GetUtcNow().ToUnixTimeMilliseconds() - driver.State.Signed[subject.Id].Version.Update;
                 if (age > (long)oldest.TotalMilliseconds)
                     _facts.Fail("GO-1", $"n{node.Index} has heard nothing of n{subject.Index} for {age} ms; {_plan}");
@@ -46,13 +46,14 @@ internal sealed partial class DiscoveryWorld
         }
     }
 
-    /// <summary>Nothing happens but keep-alives: what that costs.</summary>
+    /// <summary>Measures the traffic of an idle network, which sends only keep-alives.</summary>
     private async Task MeasureQuietAsync(string what)
     {
         var duration = TimeSpan.FromSeconds(_plan.NodeCount > 100 ? 3 : 30);
         await DelayAsync(duration).ConfigureAwait(false);
         var perNode = NoteTraffic(what);
-        // Each keep-alive reaches each node once, and some more with what the trees cost: far from the square.
+        // Each keep-alive reaches each node once, plus the overhead of the broadcast tree, so traffic per node must be linear in the node
+        // count.
         var keepAlives = (_plan.NodeCount - 1) / _plan.Discovery.AnnounceInterval.TotalSeconds;
         var bound = (MessagesPerKeepAlive * keepAlives) + MessagesAside;
         if (perNode > bound && !_plan.IsMixed)
@@ -81,8 +82,8 @@ internal sealed partial class DiscoveryWorld
     private async Task ChangeOneAsync()
     {
         var node = Any();
-        node.Process!.Discovery.AddTags(Tag.From("changed")); // it lives and all have converged
-        await DelayAsync(TimeSpan.FromMilliseconds(6)).ConfigureAwait(false); // the window in which changes are gathered
+        node.Process!.Discovery.AddTags(Tag.From("changed")); // the node is live and has converged
+        await DelayAsync(TimeSpan.FromMilliseconds(6)).ConfigureAwait(false); // the window in which changes are batched
         await MeasureAsync("one changes", OneChangeBound).ConfigureAwait(false);
     }
 
@@ -93,7 +94,7 @@ internal sealed partial class DiscoveryWorld
         var node = Any();
         Stop(node);
         var begin = Scheduler.Now;
-        while (Live.FirstOrDefault(other => other.State!.Signed.ContainsKey(node.Id)) is { } other) // all run
+        while (Live.FirstOrDefault(other => other.State!.Signed.ContainsKey(node.Id)) is { } other) // all are running
         {
             if (Scheduler.Now - begin > OneChangeBound + _plan.Patience)
                 throw new InvariantViolationException("DI-1", $"n{other.Index} has not heard after {OneChangeBound} that n{node.Index} left; {_plan}");
@@ -123,7 +124,7 @@ internal sealed partial class DiscoveryWorld
         return live[_random.Stream("choice").NextBelow(live.Count)];
     }
 
-    /// <summary>What the events told is what the catalogs hold.</summary>
+    /// <summary>Checks that each node's events match its catalog.</summary>
     private void CheckEvents()
     {
         foreach (var node in Live.Where(static node => node.Observer is not null))

@@ -4,10 +4,10 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Discovery;
 
-// What goes wrong, and how it is put right again.
+// Fault injection and recovery.
 internal sealed partial class DiscoveryWorld
 {
-    // 60 s by DI-1, and one full backoff more, for after a long cut the two sides may know each other only by configuration.
+    // DI-1 allows 60 s. A long partition gets one more full backoff, because the sides may then know each other only as bootstrap peers.
     private static readonly TimeSpan AfterShortCuts = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan AfterLongCuts = TimeSpan.FromSeconds(60 + 72);
 
@@ -74,8 +74,8 @@ internal sealed partial class DiscoveryWorld
                 Log.Faults.Count(FaultKind.Change);
                 _nodes[change.Node].Process?.Discovery.AddTags(Tag.From(change.Tag));
                 break;
-            // Possibly to before a run of its own that said goodbye, for which it is taken until it begins anew under
-            // the right time.
+            // The clock may move back to before a departed run of this node. Peers then treat the node as departed until it starts a new
+            // run with the correct time.
             case DiscoveryFault.WrongClock wrong when _nodes[wrong.Node].IsWanted:
                 Log.Faults.Count(FaultKind.WrongClock);
                 Kill(_nodes[wrong.Node]);

@@ -5,10 +5,10 @@ using Mosaik.Discovery.Gossip.Protocol;
 
 namespace Mosaik.Simulation.Discovery;
 
-// The views of gossip, once the network has come to rest.
+// Checks of the gossip views after the network has settled.
 internal sealed partial class DiscoveryWorld
 {
-    // Who takes a peer for a neighbor that it is not is told so once per shuffle; two of them cover every order of events.
+    // A one-sided neighbor relation is corrected once per shuffle. Two shuffles cover every order of events.
     private static readonly TimeSpan TwoShuffles = (2 * new GossipOptions().ShuffleInterval) + OneChangeBound;
 
     private async Task CheckViewsAsync()
@@ -44,8 +44,8 @@ internal sealed partial class DiscoveryWorld
     }
 
     /// <summary>
-    /// Payloads do not take all links: some of them were found to be superfluous, and serve announcements only. How many is up
-    /// to latencies and senders.
+    /// Checks that the broadcast tree was pruned: some redundant links must be lazy and carry only announcements. Their number depends on
+    /// latencies and senders.
     /// </summary>
     private void CheckTree()
     {
@@ -55,10 +55,10 @@ internal sealed partial class DiscoveryWorld
             _facts.Fail("RE-3", $"payloads take every one of the {links} links of {nodes} nodes; {_plan}");
     }
 
-    // Fewer may all be in use at some moment.
+    // With fewer redundant links than this, all links may briefly be eager.
     private const int SuperfluousLinks = 4;
 
-    /// <summary>What is open serves neighbors: one connection each, or two if both have dialled.</summary>
+    /// <summary>Checks that only neighbors stay connected: one connection per pair, or two if both sides dialed.</summary>
     private void CheckConnections()
     {
         var ends = _transports.OpenConnections;
@@ -73,12 +73,12 @@ internal sealed partial class DiscoveryWorld
     private const int EndsAside = 3;
 
     private TopicCore TopicOf(SimulatedNode node) =>
-        ((GossipDriver)node.Process!.Discovery.Driver.Gossip!).Find(TopicId.Of(_network))!; // they have converged
+        ((GossipDriver)node.Process!.Discovery.Driver.Gossip!).Find(TopicId.Of(_network))!; // all nodes have converged
 
     private List<(SimulatedNode Node, SimulatedNode Other)> OneSided() =>
     [
         .. from node in Live
-           from neighbor in node.Process!.Discovery.Driver.Neighbors // they have converged
+           from neighbor in node.Process!.Discovery.Driver.Neighbors // all nodes have converged
            let other = _nodes[_facts.IndexOf(neighbor)]
            where other.Process is not { } process || !process.Discovery.Driver.Neighbors.Contains(node.Id)
            select (node, other),

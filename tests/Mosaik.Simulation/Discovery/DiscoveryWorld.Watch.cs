@@ -3,7 +3,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Discovery;
 
-// What is judged every second, whatever goes wrong, and what is judged while nothing does.
+// Continuous checks. Some apply at all times, others only in fault-free phases.
 internal sealed partial class DiscoveryWorld
 {
     private const int MessagesPerSecondAtMost = 500;
@@ -13,17 +13,17 @@ internal sealed partial class DiscoveryWorld
     // A dead neighbor is noticed when its connection times out, at the latest.
     private static readonly TimeSpan DeadNeighborBound = InMemoryTransportNetwork.IdleTimeout + TimeSpan.FromSeconds(5);
 
-    // What was cut has healed, or has been noticed at both ends.
+    // After this time, an interrupted connection has either recovered or timed out on both sides.
     private static readonly TimeSpan UntilCalm = InMemoryTransportNetwork.IdleTimeout + TimeSpan.FromSeconds(10);
 
-    // Who becomes a neighbor, or ceases to be one, hears of it within some exchanges of messages. Seldom such messages cross,
-    // and then it may take until the next shuffle.
+    // A peer learns within a few round trips that it was added or removed as a neighbor. Rarely the messages cross, and the correction
+    // waits for the next shuffle.
     private static readonly TimeSpan OneSidedBound = TimeSpan.FromSeconds(3);
     private const int OneSidedAtMost = 4;
 
     private readonly Dictionary<(int Node, int Other), TimeSpan> _oneSidedSince = [];
     private TimeSpan? _quietSince;
-    private long _watchedMessages = long.MaxValue; // until it is watched
+    private long _watchedMessages = long.MaxValue; // disables the check until WatchAsync starts
     private int _oneSided;
     private bool _hadFaults;
     private bool _isOver;
@@ -41,8 +41,9 @@ internal sealed partial class DiscoveryWorld
     }
 
     /// <summary>
-    /// Nobody sends without end. Asked after each step, for nothing else may come to an end then. At the end of the world all
-    /// say goodbye to all at once, and no seconds are counted any more. Plain nodes do: they ask who has refused them again at once.
+    /// Detects message storms. Runs after every step, because a storm may starve the timed checks. Skipped during the final shutdown, when
+    /// all nodes leave together and the counter is no longer reset, and in mixed networks, where plain nodes retry a rejected request
+    /// immediately.
     /// </summary>
     private void WatchTraffic()
     {
@@ -50,19 +51,19 @@ internal sealed partial class DiscoveryWorld
             _facts.Fail("RE-3", $"{MessagesPerSecondAtMost} messages per node within a second; {_plan}");
     }
 
-    /// <summary>Nobody keeps a neighbor that has ended.</summary>
+    /// <summary>Checks that no node keeps a stopped node as a neighbor.</summary>
     private void WatchTheDead()
     {
         foreach (var dead in _nodes)
         {
             if (dead.IsWanted || dead.EndedAt is not { } ended || Scheduler.Now - ended < DeadNeighborBound)
                 continue;
-            if (Running.FirstOrDefault(node => node.Process!.Discovery.Driver.Neighbors.Contains(dead.Id)) is { } node) // they run
+            if (Running.FirstOrDefault(node => node.Process!.Discovery.Driver.Neighbors.Contains(dead.Id)) is { } node) // has a process
                 _facts.Fail("GO-3", $"n{node.Index} takes n{dead.Index} for its neighbor, which ended at t={ended.TotalSeconds:f1}s; {_plan}");
         }
     }
 
-    /// <summary>While nothing goes wrong, neighbors are so on both sides, but for a moment.</summary>
+    /// <summary>Checks that, without faults, neighbor relations are symmetric except for brief moments.</summary>
     private void WatchRelations()
     {
         if (_quietSince is not { } since || Scheduler.Now - since < (_hadFaults ? UntilCalm : TimeSpan.Zero))

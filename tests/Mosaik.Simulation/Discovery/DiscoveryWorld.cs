@@ -7,8 +7,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Simulation.Discovery;
 
 /// <summary>
-/// One run: whole nodes on the in-memory transport. They start and must all know all; then things go wrong, end to go
-/// wrong, and all must know all again; then one changes, one leaves and one joins, and everybody must hear of it.
+/// One simulation run of complete nodes on the in-memory transport. The catalogs must converge after startup and again after a fault phase.
+/// Then one node changes, one leaves and one joins, and each update must reach all nodes.
 /// </summary>
 internal sealed partial class DiscoveryWorld : IDisposable
 {
@@ -52,12 +52,12 @@ internal sealed partial class DiscoveryWorld : IDisposable
 
     public EventLog Log { get; }
 
-    /// <summary>What was measured, for people.</summary>
+    /// <summary>Human-readable measurements.</summary>
     public List<string> Notes { get; } = [];
 
     private IEnumerable<SimulatedNode> Live => _nodes.Where(static node => node.IsWanted);
 
-    /// <summary>Runs to the end, or to the step asked for, which is not judged.</summary>
+    /// <summary>Runs the scenario. A run that stops early, at the requested step, skips the final checks.</summary>
     public void Run()
     {
         var scenario = Scheduler.Start(ScenarioAsync);
@@ -98,7 +98,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
             CultureInfo.InvariantCulture, $"all know all after {took.TotalSeconds:f2} s (bound {_plan.StartBound.TotalSeconds} s)"));
         NoteTraffic("starting");
         _quietSince = Scheduler.Now;
-        var watching = _plan.HasFaults ? Scheduler.Start(WatchAsync) : Task.CompletedTask; // every second is too often for many nodes
+        var watching = _plan.HasFaults ? Scheduler.Start(WatchAsync) : Task.CompletedTask; // too expensive for large networks
         await MeasureQuietAsync("quiet").ConfigureAwait(false);
         if (_plan.Faults.Count > 0)
         {
@@ -132,7 +132,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
             if (_plan.HasFaults)
                 Stop(node);
             else
-                Kill(node); // that many goodbyes at once, to each of them, cost as much as the start
+                Kill(node); // graceful departures of this many nodes would cost as much as the startup
         }
         await Task.WhenAll(_tasks).ConfigureAwait(false);
     }
@@ -172,7 +172,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
     private async Task StartAsync(SimulatedNode node, int run)
     {
         Log.Record(node.Index, "start", (ulong)run);
-        _facts.Forget(node); // only now: who leaves still hears others leave
+        _facts.Forget(node); // not earlier: a node that is shutting down still receives departures
         var options = new NetworkOptions
         {
             SecretKey = node.Key,
@@ -205,7 +205,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
         await process.Completion.ConfigureAwait(false); // fails if it stopped by itself
     }
 
-    /// <summary>A graceful end.</summary>
+    /// <summary>Shuts the node down gracefully.</summary>
     private void Stop(SimulatedNode node)
     {
         Log.Record(node.Index, "leave");
@@ -217,7 +217,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
         Ended(node);
     }
 
-    /// <summary>The power fails.</summary>
+    /// <summary>Simulates a power failure.</summary>
     private void Kill(SimulatedNode node)
     {
         Log.Record(node.Index, "crash");
@@ -271,20 +271,20 @@ internal sealed partial class DiscoveryWorld : IDisposable
         var live = Live.ToList();
         if (live.Find(static node => node.Process is null) is { } starting)
             return $"n{starting.Index} has not started";
-        // The cheap look first: it fails most of the time.
+        // The cheap check comes first, because it usually finds a difference.
         foreach (var node in live)
         {
             if (node.State!.Signed.Count < live.Count - 1)
                 return $"n{node.Index} knows {node.State.Signed.Count} peers, and {live.Count} nodes live: {Missing(node, live)}";
         }
-        // What was missing last is looked at before all pairs are, and those before it come last: they were there then.
+        // Check the pair that differed last time first. The subjects before it matched then, so they are checked last.
         if (_suspects is { } last && last.Node.IsWanted && last.Subject.IsWanted
-            && Judge(last.Node, last.Subject, last.Subject.Process!.Discovery.Driver.Local.LastSigned.Entry) is { } still) // all have one
+            && Judge(last.Node, last.Subject, last.Subject.Process!.Discovery.Driver.Local.LastSigned.Entry) is { } still) // all are running
             return still;
         var first = _suspects is { } former ? Math.Max(0, live.IndexOf(former.Subject)) : 0;
         foreach (var subject in live.Skip(first).Concat(live.Take(first)))
         {
-            var own = subject.Process!.Discovery.Driver.Local.LastSigned.Entry; // all have one
+            var own = subject.Process!.Discovery.Driver.Local.LastSigned.Entry; // all are running
             foreach (var node in live)
             {
                 if (node == subject || Judge(node, subject, own) is not { } difference)
@@ -298,7 +298,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
 
     private static string? Judge(SimulatedNode node, SimulatedNode subject, PeerEntry own)
     {
-        if (!node.State!.Signed.TryGetValue(subject.Id, out var known)) // it runs
+        if (!node.State!.Signed.TryGetValue(subject.Id, out var known)) // the node is running
             return $"n{node.Index} does not know n{subject.Index}";
         if (known.Version.Start != own.Version.Start)
             return $"n{node.Index} knows another run of n{subject.Index}";

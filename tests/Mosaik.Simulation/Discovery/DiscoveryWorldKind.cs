@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Mosaik.Simulation.Discovery;
 
 /// <summary>
-/// The world <c>discovery</c>: catalogs, announcements and gossip of whole nodes under swarm faults; with a number of
-/// nodes, as in <c>discovery/1000</c>, the start of so many. In <c>discovery/plain</c> half of them behave as Rust nodes do.
+/// The <c>discovery</c> simulation: catalogs, announcements and gossip of complete nodes under random faults (swarm testing). A number, as
+/// in <c>discovery/1000</c>, tests the startup of that many nodes. In <c>discovery/plain</c>, half of the nodes emulate Rust nodes.
 /// </summary>
 internal sealed class DiscoveryWorldKind(int? nodes, bool isMixed = false) : IWorld
 {
@@ -20,10 +20,10 @@ internal sealed class DiscoveryWorldKind(int? nodes, bool isMixed = false) : IWo
     public string Summary =>
         "whole nodes on the in-memory transport, 3-16 or discovery/N; D1, DI-1 to DI-6, GO-1 to GO-4, RE-1, RE-3";
 
-    /// <summary>A seed is some minutes of a whole network, most of a second of computing.</summary>
+    /// <summary>Runs a third of the seeds, because each simulates several minutes and needs almost a second of CPU time.</summary>
     public int SeedsAmongAll(int seeds) => (seeds + 2) / 3;
 
-    /// <summary>The world of a name, if it is one of these.</summary>
+    /// <summary>Returns the discovery simulation with this name, or null.</summary>
     public static DiscoveryWorldKind? Find(string name)
     {
         if (name == Prefix)

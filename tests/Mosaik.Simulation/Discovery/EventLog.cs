@@ -2,7 +2,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Discovery;
 
-/// <summary>What happened in a world that runs on a scheduler: the fingerprint, and lines for whoever reads.</summary>
+/// <summary>Records the events of a scheduler-driven simulation: a trace hash and an optional readable log.</summary>
 internal sealed class EventLog(SimulationScheduler scheduler, RunOptions options)
 {
     public EventTrace Trace { get; } = new();

@@ -3,8 +3,8 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Discovery;
 
 /// <summary>
-/// Swarm testing: every kind of trouble is part of a run with probability one half, so that runs differ in kinds and
-/// not only in luck; durations come from all buckets.
+/// Generates faults for swarm testing: each kind is enabled with probability 1/2, so runs differ in the kinds of faults as well as in their
+/// timing. Durations are drawn from all buckets.
 /// </summary>
 internal sealed class FaultPlanner
 {
@@ -24,7 +24,7 @@ internal sealed class FaultPlanner
     public static IEnumerable<DiscoveryFault> Draw(DiscoveryPlan plan, SimulationRandom random)
     {
         var planner = new FaultPlanner(plan, random);
-        // Every kind draws, wanted or not, so that leaving one out does not shift the others.
+        // Disabled kinds also consume random numbers, so that disabling one kind does not change the others.
         return planner.DrawAll().OrderBy(static fault => fault.At).ToList();
     }
 

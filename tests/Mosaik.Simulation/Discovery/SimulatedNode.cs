@@ -8,10 +8,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Simulation.Discovery;
 
-/// <summary>A place where a node runs: its key and address stay, its processes come and go.</summary>
+/// <summary>A simulated host. Its key and address stay the same across process restarts.</summary>
 internal sealed class SimulatedNode
 {
-    private readonly List<LocalEntry> _farewells = []; // of processes that said goodbye
+    private readonly List<LocalEntry> _farewells = []; // of processes that left gracefully
 
     public SimulatedNode(int index, SecretKey key, SimulationClock clock)
     {
@@ -31,42 +31,42 @@ internal sealed class SimulatedNode
 
     public SimulationClock Clock { get; }
 
-    /// <summary>The process that runs; null while there is none.</summary>
+    /// <summary>The running process, or null.</summary>
     public Network? Process { get; set; }
 
-    /// <summary>Happens when the last process is gone; null if there was none.</summary>
+    /// <summary>Completes when the previous process has stopped; null if there was none.</summary>
     public Completion? Ending { get; set; }
 
-    /// <summary>Whether it shall run. A process that is starting is not there yet.</summary>
+    /// <summary>Whether the node should be running. <see cref="Process"/> is still null during startup.</summary>
     public bool IsWanted { get; set; }
 
-    /// <summary>Counts its processes.</summary>
+    /// <summary>The number of process starts.</summary>
     public int Runs { get; set; }
 
-    /// <summary>When the last process ended, in time of the world.</summary>
+    /// <summary>The simulation time at which the last process stopped.</summary>
     public TimeSpan? EndedAt { get; set; }
 
-    /// <summary>What this node sees, as its events tell it; null when nobody follows them.</summary>
+    /// <summary>The observer of this node's discovery events, or null if the node is not observed.</summary>
     public CatalogObserver? Observer { get; set; }
 
     public CatalogState? State => Process?.Discovery.Driver.State;
 
     /// <summary>
-    /// Waits until the address is free for the next process. Several may: all but one of those who await the same task
-    /// would go on in the thread pool.
+    /// Waits until the address is free for the next process. This avoids a shared Task, which would resume all but one of its waiters on
+    /// the thread pool.
     /// </summary>
     public ValueTask WhenFreeAsync() => Ending?.WaitAsync() ?? ValueTask.CompletedTask;
 
-    /// <summary>Its process is about to say goodbye.</summary>
+    /// <summary>Records that the running process is about to leave gracefully.</summary>
     public void BeginLeaving() => _farewells.Add(Process!.Discovery.Driver.Local); // called while it runs
 
-    /// <summary>What the process says of itself that has signed this version and said goodbye; null for any other.</summary>
+    /// <summary>Returns the local entry of the departed process that signed this version, or null.</summary>
     public LocalEntry? FindFarewell(PeerVersion version) => _farewells.Find(local => local.IsOwn(version));
 
     /// <summary>A process that started after this version's and announced its departure, which also removes the earlier entry.</summary>
     public LocalEntry? FindLaterDeparture(PeerVersion version) => _farewells.Find(local => local.FirstStart > version.Start);
 
-    /// <summary>What the last process says of itself that said goodbye; null if none did.</summary>
+    /// <summary>The local entry of the last process that left gracefully, or null.</summary>
     public LocalEntry? LastFarewell => _farewells.LastOrDefault();
 
     public override string ToString() => $"n{Index} {Id:S}";

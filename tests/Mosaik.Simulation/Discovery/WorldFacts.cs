@@ -5,13 +5,13 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Discovery;
 
-/// <summary>What is true, whoever knows it: the oracle outside the nodes.</summary>
+/// <summary>The test oracle: the ground truth against which the nodes' catalogs are checked.</summary>
 internal sealed class WorldFacts(SimulationScheduler scheduler, NetworkId network, DiscoveryPlan plan)
 {
-    // Clocks are wrong by so much at most, and versions may run a little ahead of their clock.
+    // Covers the maximum clock error, and versions that run slightly ahead of their clock.
     private static readonly TimeSpan Slack = TimeSpan.FromSeconds(8);
 
-    // A fiftieth of the intervals are that close to their mean.
+    // With jitter, only 2% of the intervals are within this fraction of the mean.
     private const double OnTheBeat = 0.01;
     private const int EnoughKeepAlives = 20;
 
@@ -32,7 +32,7 @@ internal sealed class WorldFacts(SimulationScheduler scheduler, NetworkId networ
 
     public IReadOnlyList<SimulatedNode> Nodes => _nodes;
 
-    // The longest that an entry counts anywhere.
+    // The longest lifetime of a peer entry on any node.
     private TimeSpan LongestLife => plan.IsMixed && DiscoveryPlan.PlainPurge > _options.PurgeAfter ? DiscoveryPlan.PlainPurge : _options.PurgeAfter;
 
     public void Add(SimulatedNode node)
@@ -43,11 +43,11 @@ internal sealed class WorldFacts(SimulationScheduler scheduler, NetworkId networ
 
     public int IndexOf(PeerId id) => _indexOf.GetValueOrDefault(id, -1);
 
-    /// <summary>Remembers the first violation; the run ends at the next look.</summary>
+    /// <summary>Records the first violation. The run stops at its next check.</summary>
     public void Fail(string invariant, string detail) =>
         Violation ??= new InvariantViolationException(invariant, detail);
 
-    /// <summary>An entry has got into a catalog.</summary>
+    /// <summary>Checks an entry that <paramref name="observer"/> has stored in its catalog.</summary>
     public void JudgeEntry(SimulatedNode observer, SignedPeerEntry entry)
     {
         if (IndexOf(entry.Id) is not (>= 0 and var index))
@@ -65,7 +65,7 @@ internal sealed class WorldFacts(SimulationScheduler scheduler, NetworkId networ
         if (entry.Version.Update - observer.Clock.GetUtcNow().ToUnixTimeMilliseconds() > _options.MaxTimeDrift.TotalMilliseconds)
             _receivedEarly[(observer.Index, entry.Id, entry.Version)] = observer.Clock.GetTimestamp();
 
-        // What a run signed while its clock was ahead is newer than its goodbye, and comes back from those who were cut off.
+        // An entry signed while the clock was ahead is newer than the run's departure notice, so partitioned nodes may reintroduce it.
         if (_heardFarewells.TryGetValue((observer.Index, entry.Id), out var farewell)
             && farewell.Of.IsOwn(entry.Version) && !plan.IsMixed && !plan.HasWrongClock(index)
             && scheduler.Now - farewell.At < _options.PurgeAfter - Slack)
@@ -76,35 +76,35 @@ internal sealed class WorldFacts(SimulationScheduler scheduler, NetworkId networ
             Fail("DI-2", $"n{observer.Index} stored an entry of n{index}, which ended at t={ended.TotalSeconds:f3}s");
     }
 
-    /// <summary>A peer has gone from a catalog. If it was not stale, somebody must have said goodbye.</summary>
+    /// <summary>Checks a removal from a catalog: the entry must have expired, or the peer must have announced its departure.</summary>
     public void JudgeDeparture(SimulatedNode observer, PeerId id, PeerVersion last)
     {
         var age = observer.Clock.GetUtcNow().ToUnixTimeMilliseconds() - last.Update;
         var subject = _nodes[IndexOf(id)];
 
-        // A healthy plain peer is silent for longer than some nodes keep others.
+        // A healthy plain (Rust-like) peer can be silent for longer than some nodes' PurgeAfter.
         var least = plan.DiscoveryOf(observer.Index).PurgeAfter;
         if (plan.IsPlain(subject.Index) && least < DiscoveryPlan.LongestPlainInterval)
             least = DiscoveryPlan.LongestPlainInterval;
         if (age > (long)least.TotalMilliseconds || age < -(long)_options.MaxTimeDrift.TotalMilliseconds)
-            return; // purged, by its own time or by that of its receipt
+            return; // expired, based on its timestamp or on the time of receipt
 
-        // Such an entry expires PurgeAfter after its receipt, and by then its date may be within the tolerated skew.
+        // A future-dated entry expires PurgeAfter after its receipt, and by then its date may be within the tolerated skew.
         if (_receivedEarly.TryGetValue((observer.Index, id, last), out var received)
             && observer.Clock.GetElapsedTime(received) >= plan.DiscoveryOf(observer.Index).PurgeAfter)
         {
             return;
         }
 
-        // Where plain nodes pass entries on, the goodbye may be the first that is heard of a run. So it may where the clock of a node was
-        // wrong for a while, and there an entry can also go stale by the time of its receipt, whatever time it names.
+        // If plain nodes forward entries, or the peer's clock was wrong, the departure notice may be the first message received from a run.
+        // With a wrong clock, an entry can also expire based on the time of receipt, regardless of its timestamp.
         if ((subject.FindFarewell(last) ?? (plan.IsMixed ? subject.LastFarewell : subject.FindLaterDeparture(last))) is { } farewell)
             _heardFarewells[(observer.Index, id)] = (farewell, scheduler.Now);
         else if (!plan.HasWrongClock(subject.Index))
             Fail("DI-2", $"n{observer.Index} dropped n{subject.Index} after {age} ms although neither that run nor a later one has departed");
     }
 
-    /// <summary>An entry was refreshed so long after the version before.</summary>
+    /// <summary>Records the interval between a keep-alive and the previous version of the entry.</summary>
     public void NoteKeepAlive(long milliseconds)
     {
         _keepAlives++;
@@ -113,14 +113,14 @@ internal sealed class WorldFacts(SimulationScheduler scheduler, NetworkId networ
             _keepAlivesOnTheBeat++;
     }
 
-    /// <summary>Intervals are drawn anew each time, so that nodes that started together do not stay in step.</summary>
+    /// <summary>Checks that keep-alive intervals are randomized, so that nodes that started together do not stay synchronized.</summary>
     public void JudgeJitter()
     {
         if (_keepAlives >= EnoughKeepAlives && _keepAlivesOnTheBeat > _keepAlives / 2)
             Fail("RE-3", $"{_keepAlivesOnTheBeat} of {_keepAlives} keep-alives come exactly one interval after the one before");
     }
 
-    /// <summary>A process forgets what it heard.</summary>
+    /// <summary>Clears the departures that a node received before its restart.</summary>
     public void Forget(SimulatedNode observer)
     {
         foreach (var key in _heardFarewells.Keys.Where(key => key.Observer == observer.Index).ToList())

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Simulation.Discovery;
 
-/// <summary>The log of one node: lines for whoever reads the run, and a failure of the run for every error.</summary>
+/// <summary>The logger of one node. It writes to the run's log and fails the run on any error.</summary>
 internal sealed class WorldLog(int node, EventLog events, Action<string> onError) : ILoggerFactory, ILogger
 {
     public ILogger CreateLogger(string categoryName) => this;

@@ -2,7 +2,7 @@ using System.Diagnostics.Metrics;
 
 namespace Mosaik.Simulation.Discovery;
 
-/// <summary>The instruments of one world, which go with it.</summary>
+/// <summary>Creates the meters of one simulation and disposes them with it.</summary>
 internal sealed class WorldMeters : IMeterFactory
 {
     private readonly List<Meter> _meters = [];

@@ -2,15 +2,15 @@ using System.Globalization;
 
 namespace Mosaik.Simulation.Mutants;
 
-/// <summary>A seed that showed a planted bug: the next run begins with it.</summary>
-/// <param name="World">The name of its world.</param>
+/// <summary>A seed that detected a mutant. The next run tries it first.</summary>
+/// <param name="World">The name of the simulation.</param>
 /// <param name="Seed">The seed.</param>
-/// <param name="Milliseconds">How long it took to show the bug, roughly: those that take long begin first.</param>
+/// <param name="Milliseconds">The approximate time to detection. Slow seeds are started first.</param>
 internal sealed record KnownSeed(string World, ulong Seed, int Milliseconds)
 {
     private const string Head = "# What showed each planted bug: its name, world, seed, and milliseconds. Written by eng/mutation/run --record.";
 
-    /// <summary>Those of a file by the name of their bugs; none, if there is no such file.</summary>
+    /// <summary>Reads the seeds, keyed by mutant name. A missing file gives an empty result.</summary>
     public static Dictionary<string, KnownSeed> ReadAll(string path)
     {
         var known = new Dictionary<string, KnownSeed>(StringComparer.Ordinal);
@@ -26,7 +26,7 @@ internal sealed record KnownSeed(string World, ulong Seed, int Milliseconds)
         return known;
     }
 
-    /// <summary>Writes them in the order of their names, so that two versions of the file can be compared and joined.</summary>
+    /// <summary>Writes the seeds sorted by mutant name, so that the file is easy to diff and merge.</summary>
     public static void WriteAll(string path, IEnumerable<(string Name, KnownSeed Seed)> known) => File.WriteAllText(path, string.Concat(known
         .OrderBy(static bug => bug.Name, StringComparer.Ordinal)
         .Select(static bug => string.Create(CultureInfo.InvariantCulture, $"{bug.Name} {bug.Seed.World} {bug.Seed.Seed} {bug.Seed.Milliseconds}\n"))

@@ -5,12 +5,11 @@ using System.Globalization;
 namespace Mosaik.Simulation.Mutants;
 
 /// <summary>
-/// Runs seeds under each planted bug until the first violation. A bug that no seed of the budget shows is a gap in the
-/// simulation.
+/// Runs seeds against each mutant until the first violation. A mutant that survives all seeds reveals a gap in the simulation.
 /// </summary>
 internal sealed class MutantRunner
 {
-    // A run passes planted places some hundred thousand times; one that does not end passes them for ever.
+    // Detects infinite loops: a normal run passes mutation sites a few hundred thousand times.
     private const long MostUses = 50_000_000;
 
     private readonly PlantedSwitch _planted;
@@ -20,15 +19,15 @@ internal sealed class MutantRunner
     private MutantRunner(PlantedSwitch planted, IEnumerable<SeedSearch> searches)
     {
         _planted = planted;
-        // What takes long begins first, and nothing takes longer than a search.
+        // Start the slowest work first. Mutants without a known seed are the slowest.
         _open = [.. searches.OrderByDescending(static search => search.ExpectedMilliseconds)];
     }
 
-    /// <summary>Runs them all; the last line is "N passed, N failed", a caught bug passes.</summary>
-    /// <param name="mutations">The bugs.</param>
-    /// <param name="known">The file of what showed them last time.</param>
-    /// <param name="records">Whether to write that file again.</param>
-    /// <param name="seeds">How many seeds a bug has to be shown by.</param>
+    /// <summary>Runs all mutants and finally prints "N passed, N failed". A detected mutant counts as passed.</summary>
+    /// <param name="mutations">The mutants to run.</param>
+    /// <param name="known">The path of the file of known seeds.</param>
+    /// <param name="records">Whether to update that file.</param>
+    /// <param name="seeds">The maximum number of seeds to try per mutant.</param>
     /// <param name="from">The first seed.</param>
     /// <param name="threads">How many seeds run at a time.</param>
     public static int Run(IReadOnlyList<Mutation> mutations, string known, bool records, int seeds, ulong from, int threads)
@@ -51,7 +50,7 @@ internal sealed class MutantRunner
         if (records)
         {
             KnownSeed.WriteAll(known, found
-                .Select(s => (s.Mutation.Name, s.WasKnown ? last[s.Mutation.Name] : s.Shown!))); // those without one are left out
+                .Select(s => (s.Mutation.Name, s.WasKnown ? last[s.Mutation.Name] : s.Shown!))); // each search has found a seed
         }
         else if (all.Count(static s => !s.WasKnown) is > 0 and var searched)
         {
@@ -81,10 +80,7 @@ internal sealed class MutantRunner
         return failing;
     }
 
-    /// <summary>
-    /// A seed of the first bug that nobody is at; when each has somebody, the seeds of one are shared. So no core is idle while there is
-    /// anything to try.
-    /// </summary>
+    /// <summary>Yields seeds to try, each for the mutant with the fewest running attempts, so that no core is idle while work remains.</summary>
     private IEnumerable<Action> Work()
     {
         while (Next() is var (search, tried))
@@ -104,7 +100,7 @@ internal sealed class MutantRunner
     {
         var watch = Stopwatch.StartNew();
         _planted.Select(search.Mutation.Number, MostUses);
-        var result = Worlds.Find(tried.World)!.Run(tried.Seed, RunOptions.Default); // Run has looked for all of them
+        var result = Worlds.Find(tried.World)!.Run(tried.Seed, RunOptions.Default); // Run has validated the name
         var hits = _planted.Hits;
         _planted.Select(0, 0);
         lock (_gate)

@@ -1,18 +1,18 @@
 namespace Mosaik.Simulation.Mutants;
 
-/// <summary>One broken rule: where the source is changed, and which worlds have to notice.</summary>
-/// <param name="Number">What switches it on in a build that has it; from 1.</param>
-/// <param name="Name">A word for the table.</param>
+/// <summary>A mutant: the rule that it breaks and the simulations that must detect it.</summary>
+/// <param name="Number">The 1-based number that enables the mutant in a mutation build.</param>
+/// <param name="Name">The name shown in the result table.</param>
 /// <param name="Rule">The rule that it breaks, in a few words.</param>
-/// <param name="Worlds">Names of worlds; seeds are taken from one after the other in turn.</param>
-/// <param name="From">The first seed: near one that shows it, where most do not.</param>
+/// <param name="Worlds">The names of the simulations, which are tried round-robin.</param>
+/// <param name="From">The first seed. If few seeds detect the mutant, this is set close to one that does.</param>
 internal sealed record Mutation(int Number, string Name, string Rule, IReadOnlyList<string> Worlds, ulong From)
 {
-    /// <summary>As a line of a list; tabs separate.</summary>
+    /// <summary>Formats the mutation as a tab-separated line.</summary>
     public override string ToString() => string.Create(
         System.Globalization.CultureInfo.InvariantCulture, $"{Number}\t{Name}\t{Rule}\t{string.Join(' ', Worlds)}\t{From}");
 
-    /// <summary>From a line of a list.</summary>
+    /// <summary>Parses a tab-separated line.</summary>
     public static Mutation Parse(string line) =>
         line.Split('\t') is [var number, var name, var rule, var worlds, var from]
         ? new Mutation(

@@ -2,21 +2,22 @@ using System.Text.RegularExpressions;
 
 namespace Mosaik.Simulation.Mutants;
 
-/// <summary>One bug as a catalogue has it: which text of which file becomes which.</summary>
+/// <summary>A mutant as defined in a catalogue file: a source file, the original text and its replacement.</summary>
 /// <remarks>
 /// <code>
 /// == name | rule | worlds | first seed
 /// @ Groups/Raft/File.cs
-/// - the original, any white space between its words
-/// + what takes its place; may be absent for a statement that is left out
+/// - the original text; white space between words may differ
+/// + the replacement; omit it to delete a statement
 /// </code>
-/// A file is one of <c>src/Mosaik</c> unless it begins with another project's name. The first seed is 0 if absent. Lines of <c>-</c> and of <c>+</c> may be several. Worlds are names of worlds or of
+/// The path is relative to <c>src/Mosaik</c> unless it starts with another project's name. The first seed defaults to 0.
+/// There may be several <c>-</c> and <c>+</c> lines. The worlds are simulation names or aliases from
 /// <see cref="Sets"/>. A line that begins with <c>#</c> is a comment.
 /// </remarks>
 internal sealed record MutationSource(
     string Name, string Rule, IReadOnlyList<string> Worlds, ulong From, string File, string Original, string Mutated)
 {
-    /// <summary>Short names for worlds that go together.</summary>
+    /// <summary>Aliases for sets of simulations.</summary>
     private static readonly Dictionary<string, string[]> Sets = new(StringComparer.Ordinal)
     {
         ["majority"] = ["raft/3/majority:3/all", "raft/5/majority:5/all"],
@@ -26,14 +27,14 @@ internal sealed record MutationSource(
 
     private const string DefaultProject = "Mosaik";
 
-    /// <summary>The file below the root of a checkout.</summary>
+    /// <summary>The path of the source file, relative to the repository root.</summary>
     public string SourcePath => Path.Combine(
         "src", File.StartsWith(DefaultProject + ".", StringComparison.Ordinal) ? "" : DefaultProject, File);
 
     /// <summary>Whether whole statements are replaced, not an expression.</summary>
     public bool IsStatement => Original[^1] is ';' or '}';
 
-    /// <summary>The catalogues of a folder; beside them lies the file of seeds that show the bugs.</summary>
+    /// <summary>Returns the catalogue files in a directory, excluding the file of known seeds.</summary>
     public static IReadOnlyList<string> Catalogues(string folder) =>
         [.. Directory.EnumerateFiles(folder, "*.txt").Where(static file => Path.GetFileName(file) != "seeds.txt").Order(StringComparer.Ordinal)];
 
@@ -57,7 +58,7 @@ internal sealed record MutationSource(
         return all;
     }
 
-    /// <summary>The places of the original in a text.</summary>
+    /// <summary>Finds all occurrences of the original text, ignoring differences in white space.</summary>
     public IReadOnlyList<(int Start, int End)> FindIn(string text)
     {
         var words = Original.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);

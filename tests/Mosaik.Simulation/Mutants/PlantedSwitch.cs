@@ -4,8 +4,8 @@ using Mosaik.Quic;
 namespace Mosaik.Simulation.Mutants;
 
 /// <summary>
-/// Switches one planted bug on for the calling thread. Only builds of a planted copy have the type behind it
-/// (<see cref="Planter.SwitchSource"/>); the shipped source knows nothing of it.
+/// Enables one mutant on the calling thread. The underlying type (<see cref="Planter.SwitchSource"/>) exists only in mutation builds, not
+/// in the shipped source.
 /// </summary>
 internal sealed class PlantedSwitch
 {
@@ -22,12 +22,12 @@ internal sealed class PlantedSwitch
     /// <summary>How often the changed code ran since it was selected, on this thread.</summary>
     public long Hits => _hits();
 
-    /// <summary>The switch of this build; null when nothing is planted.</summary>
+    /// <summary>Returns the switch, or null if this is not a mutation build.</summary>
     public static PlantedSwitch? Find() =>
         typeof(QuicConnection).Assembly.GetType(Planter.SwitchType) is { } type ? new PlantedSwitch(type) : null;
 
-    /// <summary>Selects a bug; 0 = none.</summary>
-    /// <param name="number">Its number.</param>
-    /// <param name="mostUses">How often planted places may be passed before the run counts as endless.</param>
+    /// <summary>Selects the active mutant.</summary>
+    /// <param name="number">The mutant's number, or 0 for none.</param>
+    /// <param name="mostUses">How often a run may pass mutation sites before it is treated as an infinite loop.</param>
     public void Select(int number, long mostUses) => _select(number, mostUses);
 }

@@ -3,17 +3,14 @@ using System.Text;
 
 namespace Mosaik.Simulation.Mutants;
 
-/// <summary>
-/// Plants the bugs of a catalogue into a copy of the source: every one behind a switch, so that one build has them all.
-/// </summary>
+/// <summary>Injects the catalogued mutants into a copy of the source. Each is behind a switch, so one build contains them all.</summary>
 /// <remarks>
-/// An original that ends a statement becomes <c>if (switch) { mutated } else { original }</c>, any other
-/// <c>(switch ? mutated : original)</c>. Several bugs may change the same place, or a part of it. Nothing of this is
-/// ever part of the shipped source.
+/// A statement becomes <c>if (switch) { mutated } else { original }</c>, and an expression <c>(switch ? mutated : original)</c>. Mutation
+/// sites may coincide or be nested. The shipped source is never changed.
 /// </remarks>
 internal static class Planter
 {
-    /// <summary>The type that a planted build has.</summary>
+    /// <summary>The name of the switch type that is added to a mutation build.</summary>
     public const string SwitchType = "Mosaik.Planted.Mutant";
 
     /// <summary>The source of that type.</summary>
@@ -46,11 +43,11 @@ internal static class Planter
         """;
 
     private const string SourceFolder = "src";
-    private const string LowestProject = "Mosaik.Quic";   // all others that have bugs refer to it
+    private const string LowestProject = "Mosaik.Quic";   // all other mutated projects reference it
 
-    /// <summary>Changes the files of a copy and writes the list of what is planted.</summary>
+    /// <summary>Rewrites the files of the copy and writes the list of injected mutants.</summary>
     /// <param name="tree">The root of the copy.</param>
-    /// <param name="list">Where the list goes.</param>
+    /// <param name="list">The output path of the list.</param>
     /// <param name="catalogues">The folder of the catalogues.</param>
     public static int Plant(string tree, string list, string catalogues)
     {
@@ -102,7 +99,7 @@ internal static class Planter
             (var from, var to) = place.Key;
             if (from < at)
             {
-                // Inside the place before it, which has rendered it; or across its end, which cannot be.
+                // A site nested in the previous one is already rendered. A partial overlap is an error.
                 if (to > at)
                     problems.AddRange(place.Select(c => $"{c.Planted.Source.Name}: its place overlaps that of another mutation"));
                 continue;

@@ -1,48 +1,47 @@
 namespace Mosaik.Simulation.Mutants;
 
 /// <summary>
-/// The search for a seed that shows one planted bug: first the one that showed it last time, then one after the other. Several
-/// threads may try seeds of it at the same time; the owner lets one of them in at a time.
+/// Searches for a seed that detects one mutant: first the known seed, then consecutive seeds. Attempts may run in parallel, but the caller
+/// must serialize access to this object.
 /// </summary>
 internal sealed class SeedSearch(Mutation mutation, KnownSeed? known, int seeds, ulong from)
 {
-    /// <summary>The number of the known seed; those that are searched have 0 and up.</summary>
+    /// <summary>The attempt number of the known seed. Other attempts are numbered from 0.</summary>
     private const int Known = -1;
 
     private int _next = known is null ? 0 : Known;
     private Catch? _caught;
 
-    /// <summary>The bug.</summary>
     public Mutation Mutation => mutation;
 
-    /// <summary>What shows the bug, if it has been found.</summary>
+    /// <summary>The seed that detected the mutant, or null.</summary>
     public KnownSeed? Shown => _caught?.Seed;
 
-    /// <summary>Whether that was known before.</summary>
+    /// <summary>Whether the known seed detected the mutant.</summary>
     public bool WasKnown => _caught?.Number == Known;
 
     /// <summary>How many seeds are being tried.</summary>
     public int Running { get; private set; }
 
-    /// <summary>How long to expect it to take: without end, unless a seed is known.</summary>
+    /// <summary>The expected duration; unbounded unless a seed is known.</summary>
     public int ExpectedMilliseconds => known?.Milliseconds ?? int.MaxValue;
 
     /// <summary>Whether another seed is to be tried.</summary>
     public bool HasMore => _caught is null && _next < seeds;
 
-    /// <summary>Whether it has ended, with or without a catch.</summary>
+    /// <summary>Whether the search has finished, with or without detecting the mutant.</summary>
     public bool IsOver => !HasMore && Running == 0;
 
-    /// <summary>How many seeds were searched up to the one that shows it.</summary>
+    /// <summary>The number of seeds searched, up to and including the detecting seed.</summary>
     public int Searched => (_caught?.Number ?? _next - 1) + 1;
 
-    /// <summary>How long all of its seeds have taken.</summary>
+    /// <summary>The total duration of all attempts.</summary>
     public TimeSpan Took { get; private set; }
 
     /// <summary>How often the changed code ran.</summary>
     public long Hits { get; private set; }
 
-    /// <summary>What the world said.</summary>
+    /// <summary>The violation that the mutant caused, or null.</summary>
     public Violation? Violation => _caught?.Violation;
 
     /// <summary>The next seed to try.</summary>
@@ -51,11 +50,13 @@ internal sealed class SeedSearch(Mutation mutation, KnownSeed? known, int seeds,
         Running++;
         var number = _next++;
         return number == Known
-            ? new Attempt(number, known!.World, known.Seed) // only a search that knows one begins there
+            ? new Attempt(number, known!.World, known.Seed) // attempt Known requires a known seed
             : new Attempt(number, mutation.Worlds[number % mutation.Worlds.Count], from + mutation.From + (ulong)number);
     }
 
-    /// <summary>A seed has been tried. If several show the bug the first one counts, whichever was done first.</summary>
+    /// <summary>
+    /// Records the result of an attempt. If several detect the mutant, the lowest attempt number wins, regardless of completion order.
+    /// </summary>
     public void End(Attempt tried, RunResult result, long hits, TimeSpan took)
     {
         Running--;
@@ -70,6 +71,6 @@ internal sealed class SeedSearch(Mutation mutation, KnownSeed? known, int seeds,
 
 /// <summary>A seed that is tried.</summary>
 /// <param name="Number">Its place in the order of the search.</param>
-/// <param name="World">The name of its world.</param>
+/// <param name="World">The name of the simulation.</param>
 /// <param name="Seed">The seed.</param>
 internal sealed record Attempt(int Number, string World, ulong Seed);

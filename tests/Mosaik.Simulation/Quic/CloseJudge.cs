@@ -2,13 +2,13 @@ using Mosaik.Quic;
 
 namespace Mosaik.Simulation.Quic;
 
-/// <summary>Judges how connections end: both ends are honest, so only faults may end one early.</summary>
+/// <summary>Checks why connections close. Both peers follow the protocol, so only an injected fault may close a connection early.</summary>
 internal sealed class CloseJudge(QuicWorld world)
 {
     // A keep-alive after 5 s and some probe timeouts.
     private static readonly TimeSpan FirstProbe = TimeSpan.FromSeconds(10);
 
-    /// <summary>Fails when nothing explains the end.</summary>
+    /// <summary>Throws if nothing in the scenario explains the close.</summary>
     public void Check(QuicEnd end, QuicCloseInfo info)
     {
         var conversation = end.Conversation;
@@ -25,10 +25,10 @@ internal sealed class CloseJudge(QuicWorld world)
             QuicCloseKind.StatelessReset => CheckReset(conversation, peer, end.IsServer),
             QuicCloseKind.Transport when end.Offence is { } offence =>
                 info.Code == (ulong)offence.Error ? null : $"the answer to {offence.Name} is {offence.Error}",
-            // A token is good for one address and one run of the server.
+            // A token is valid for only one client address and one run of the server.
             QuicCloseKind.Transport when info is { IsRemote: true, Code: (ulong)QuicError.InvalidToken }
                 && !conversation.Plan.IsFinal => null,
-            // A client with nothing to say closes before the server has seen its Finished.
+            // A client without streams closes before the server has received its Finished message.
             QuicCloseKind.Transport when info is { IsRemote: true, Code: (ulong)QuicError.ApplicationError } && end.IsServer
                 && conversation.TotalStreams == 0 => null,
             _ => "no fault explains it",
@@ -39,7 +39,7 @@ internal sealed class CloseJudge(QuicWorld world)
             throw new InvariantViolationException("ends are explained", $"n{end.Node.Index} {(end.IsServer ? "server" : "client")}: {info}: {problem}");
     }
 
-    /// <summary>What began after the last fault has come to its end by itself.</summary>
+    /// <summary>Checks that a conversation started after the last fault has completed normally.</summary>
     public void CheckCompleted(Conversation conversation)
     {
         if (conversation is { Plan.IsFinal: true, Client.HasCompleted: false }
@@ -60,27 +60,27 @@ internal sealed class CloseJudge(QuicWorld world)
         : info.IsRemote != isServer ? "the server closed" : null;
 
     /// <summary>
-    /// Silence for the whole idle timeout: the peer was out of reach for most of it. One that is there answers, and one that
-    /// was started again says so by a reset.
+    /// An idle timeout is valid only if the peer was unreachable for most of it: a live peer responds, and a restarted peer sends a
+    /// stateless reset.
     /// </summary>
     private string? CheckIdle(QuicEnd end, QuicNode peer)
     {
         var idle = end.Node.Plan.IdleTimeout < peer.Plan.IdleTimeout ? end.Node.Plan.IdleTimeout : peer.Plan.IdleTimeout;
         if (end.Oracle.LastReceived is { } last && end.IsConnected && end.Node.LocalNow - last < idle)
             return $"only {(end.Node.LocalNow - last).TotalSeconds:f3} s after the last packet";
-        // A server follows its client from the end of the handshake on (RFC 9000 §9): one that moved too early stays silent, and
-        // so does one that was started again and moved. No reset tells those who never got a token for it.
+        // Migration works only after the handshake (RFC 9000 §9), so a peer whose address changed earlier, or that restarted at a new
+        // address, stays silent. An endpoint without a reset token cannot recognize a stateless reset.
         if (end.Conversation.Client is not { Core.IsHandshakeConfirmed: true } || end.Core.RemoteIds.CurrentResetToken is null
             || ((end.IsServer || peer.Restarts > 0) && world.Relay is null && !end.Core.Path.Remote.Equals(peer.Address)))
         {
             return null;
         }
-        // A probe timer that doubled while nobody answered expires again after at most as long.
+        // With exponential backoff, the time to the next probe is at most the length of the outage.
         var unanswered = world.FaultsEnd - end.Oracle.LastNewsAt;
         return (2 * unanswered) + FirstProbe < idle ? "the peer was within reach for long" : null;
     }
 
-    /// <summary>Only a peer that forgot the connection sends a stateless reset.</summary>
+    /// <summary>Only a peer that has discarded the connection may send a stateless reset.</summary>
     private static string? CheckReset(Conversation conversation, QuicNode peer, bool isServer)
     {
         var forgotten = isServer ? conversation.Client is { IsOver: true } : conversation.Servers.Exists(static end => end.IsOver);

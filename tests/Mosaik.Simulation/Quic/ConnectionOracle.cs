@@ -9,8 +9,7 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Simulation.Quic;
 
 /// <summary>
-/// Watches one connection of one node from outside: which packets it sealed and opened, what it acknowledged, and how
-/// much it has in flight.
+/// Checks one side of a connection through its trace: the packets that it encrypts, decrypts and acknowledges, and its bytes in flight.
 /// </summary>
 internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isClient) : ConnectionTrace
 {
@@ -22,21 +21,21 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     private bool _hasNews;
     private TimeSpan _oldKeysUntil = TimeSpan.MinValue;
 
-    /// <summary>The end this belongs to, once known.</summary>
+    /// <summary>The observed side of the connection, once known.</summary>
     public QuicEnd? End { get; set; }
 
     /// <summary>The peer's connection id with the largest number.</summary>
     public (ulong Sequence, ConnectionId Id, byte[] Token)? NewestId { get; private set; }
 
-    /// <summary>When, by the clock of the node, the last packet was opened.</summary>
+    /// <summary>The node's local time at which the last packet was decrypted.</summary>
     public TimeSpan? LastReceived { get; private set; }
 
-    /// <summary>When, by the clock of the world, the peer last acknowledged something new.</summary>
+    /// <summary>The simulation time at which the peer last acknowledged an outstanding packet.</summary>
     public TimeSpan LastNewsAt { get; private set; }
 
     public override void PacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting)
     {
-        // Keys of a level change only together with larger numbers, so growing numbers are enough for "never twice".
+        // Packet numbers keep increasing across key updates, so checking that they increase rules out nonce reuse.
         var numbers = Of(level, path);
         if (numbers.LastSent is { } last && packetNumber <= last)
             Fail("packets are authentic", $"packet number {packetNumber} of {level} follows {last}");
@@ -88,8 +87,8 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     {
         if (world.Loop.IsLogging)
             world.Loop.Log($"n{node.Index} {Role} dropped {size} B: {reason}");
-        // After the first update there is only one older generation, and no number below 128 is ambiguous however late it comes:
-        // what does not open has no excuse.
+        // After the first key update there is only one older generation, and packet numbers below 128 are unambiguous however late they
+        // arrive, so decryption must succeed.
         if (reason == PacketDropReason.AuthenticationFailed && !world.IsDamaged && now < _oldKeysUntil
             && End?.Core is { OneRttKeys.ReadGeneration: 1, PathSlots.IsEmpty: true } core && core.Recovery[PacketSpaceId.Application].Received.Largest < 128)
         {
@@ -99,10 +98,10 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
 
     public override void PathChanged(TimeSpan now, in PathAddress path, bool validated) => AllowProbe();
 
-    /// <summary>A change of the network is a reason to probe, like a timeout.</summary>
+    /// <summary>Allows probe packets after a network change, as after a probe timeout.</summary>
     public void AllowProbe() => _probesAllowed = ProbesPerTimeout;
 
-    /// <summary>News from the peer ends the doubling of the probe timer (RFC 9002 §6.2.1).</summary>
+    /// <summary>Checks that a new acknowledgement resets the probe timeout backoff (RFC 9002 §6.2.1).</summary>
     public void CheckProbeTimer()
     {
         if (_hasNewsOfCarrier && End?.Core is { IsHandshakeConfirmed: true, State: ConnectionState.Open, Recovery.ProbeTimeoutCount: > 0 and var count })
@@ -131,7 +130,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
         _ => PacketType.OneRtt,
     };
 
-    /// <summary>A server that was started again closes without a connection when a client shows a token of before.</summary>
+    /// <summary>Detects the stateless close that a restarted server sends when a client presents a token from before the restart.</summary>
     private bool IsRefusal(EncryptionLevel level, ReadOnlySpan<byte> payload)
     {
         var reader = new FrameReader(payload, TypeOf(level), receiverIsServer: !isClient);
@@ -145,7 +144,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
         return index < set.Count && set[index].Start <= number;
     }
 
-    /// <summary>Every number the peer acknowledges for the first time must be one it has opened.</summary>
+    /// <summary>Checks that the peer has really received every packet that it newly acknowledges.</summary>
     private void CheckAcknowledged(EncryptionLevel level, in Frame frame)
     {
         var path = frame.Path;
@@ -155,7 +154,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
             for (var number = range.Largest; number + 1 > range.Smallest; number--)
             {
                 if (Contains(known, number))
-                    break;   // ranges grow at their new end
+                    break;   // ranges grow at their upper end
                 var isNews = End!.Core.PathOf(path)?.Loss[(PacketSpaceId)(int)level].Sent.IsOutstanding(number) == true;   // the caller checked End
                 _hasNews |= isNews;
                 _hasNewsOfCarrier |= isNews && End.Core.ActivePath.Id == path;
@@ -169,8 +168,8 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     }
 
     /// <summary>
-    /// Notes a packet that exceeds the congestion window without being one of the two probes per timeout and space. It
-    /// may validate a path or probe its size; whether it does, the peer will see.
+    /// Records a packet that exceeds the congestion window and is not one of the two probes per timeout and space. Path validation and MTU
+    /// probes may do that; the receiver's oracle checks the contents.
     /// </summary>
     private void NoteInFlight(Numbers numbers, uint path, ulong packetNumber, bool ackEliciting)
     {
@@ -202,7 +201,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
         return _spaces[index];
     }
 
-    /// <summary>What is known of one packet number space.</summary>
+    /// <summary>The recorded state of one packet number space.</summary>
     private sealed class Numbers
     {
         public int Timeouts;

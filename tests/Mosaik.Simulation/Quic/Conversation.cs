@@ -1,8 +1,8 @@
 namespace Mosaik.Simulation.Quic;
 
 /// <summary>
-/// One connection as it was meant: who dials whom, how many streams each side opens, how much they carry. Usually it
-/// has one end on each side; a server can have more when it forgot the first.
+/// The workload of one planned connection: its client and server, how many streams each opens, and their sizes. There is usually one
+/// <see cref="QuicEnd"/> per side, but a server that lost its state may create more.
 /// </summary>
 internal sealed class Conversation
 {
@@ -13,11 +13,11 @@ internal sealed class Conversation
         var draw = plan.Script;
         for (var i = 0; i < Streams.Length; i++)
         {
-            // A quarter of the conversations says nothing in some direction; some open more streams than are allowed at once.
+            // Each kind of stream is absent in a quarter of the conversations. Some counts exceed the limit on concurrent streams.
             Streams[i] = (int)(draw & 7) is < 2 ? 0 : (int)(draw & 7) - 1;
             draw >>= 8;
         }
-        // A conversation that nothing can excuse has something to say.
+        // A conversation after the last fault must transfer something.
         if (plan.IsFinal && TotalStreams == 0)
             Streams[0] = 1;
     }
@@ -28,7 +28,7 @@ internal sealed class Conversation
 
     public int LargestStream { get; }
 
-    /// <summary>How many streams are opened, by <see cref="KindOf"/>.</summary>
+    /// <summary>The number of streams to open, indexed by <see cref="KindOf"/>.</summary>
     public int[] Streams { get; } = new int[4];
 
     public int TotalStreams => Streams.Sum();
@@ -37,7 +37,7 @@ internal sealed class Conversation
 
     public List<QuicEnd> Servers { get; } = [];
 
-    /// <summary>True when nothing will happen here any more.</summary>
+    /// <summary>Whether both sides have drained or crashed.</summary>
     public bool IsOver => Client is { IsOver: true } && Servers.TrueForAll(static end => end.IsOver);
 
     /// <summary>What happens on one direction of a stream.</summary>
@@ -46,6 +46,6 @@ internal sealed class Conversation
     /// <summary>The byte at an offset of one direction of a stream.</summary>
     public byte ByteAt(ulong id, bool fromServer, ulong offset) => StreamScript.ByteAt(Script, id, fromServer, offset);
 
-    /// <summary>The place of a kind of streams in <see cref="Streams"/>.</summary>
+    /// <summary>Returns the index of a stream kind in <see cref="Streams"/>.</summary>
     public static int KindOf(bool byServer, bool bidirectional) => (byServer ? 2 : 0) + (bidirectional ? 0 : 1);
 }

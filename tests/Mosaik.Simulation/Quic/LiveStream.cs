@@ -2,15 +2,15 @@ using Mosaik.Quic.Streams;
 
 namespace Mosaik.Simulation.Quic;
 
-/// <summary>What one end knows of a stream.</summary>
+/// <summary>The application's state of one stream.</summary>
 internal sealed class LiveStream(StreamId id, StreamScript? sending, StreamScript? receiving)
 {
     public StreamId Id { get; } = id;
 
-    /// <summary>What we send; null when we do not.</summary>
+    /// <summary>The script for sending, or null for a receive-only stream.</summary>
     public StreamScript? Sending { get; } = sending;
 
-    /// <summary>What we receive; null when we do not.</summary>
+    /// <summary>The script for receiving, or null for a send-only stream.</summary>
     public StreamScript? Receiving { get; } = receiving;
 
     public int Written { get; set; }

@@ -11,20 +11,20 @@ namespace Mosaik.Simulation.Quic;
 /// <summary>Writes the frames of a packet that the core of <paramref name="sender"/> would not send.</summary>
 internal delegate void FrameSource(ref FrameWriter writer, QuicEnd sender, QuicEnd receiver);
 
-/// <summary>An authentic packet that no honest peer sends.</summary>
-/// <param name="Name">What is wrong with it.</param>
-/// <param name="Error">How the receiver has to end the connection.</param>
-/// <param name="Write">Its frames.</param>
+/// <summary>A correctly encrypted packet that violates the protocol.</summary>
+/// <param name="Name">A description of the violation.</param>
+/// <param name="Error">The error with which the receiver must close the connection.</param>
+/// <param name="Write">Writes the packet's frames.</param>
 internal sealed record Offence(string Name, QuicError Error, FrameSource Write)
 {
     /// <summary>Sets the bits of the header that must be zero (RFC 9000 §17.3.1).</summary>
     public bool SetsReservedBits { get; init; }
 }
 
-/// <summary>What a peer may not do, and packets made with its keys. Both ends have finished their streams before.</summary>
+/// <summary>Lists protocol violations and injects packets with a peer's keys. Used after both sides have finished their streams.</summary>
 internal static class Offences
 {
-    /// <summary>All of them.</summary>
+    /// <summary>The violations that apply to any connection.</summary>
     public static IReadOnlyList<Offence> All { get; } =
     [
         new("data behind the end of a stream", QuicError.FinalSizeError, static (ref writer, sender, _) =>
@@ -75,7 +75,7 @@ internal static class Offences
         new("reserved bits", QuicError.ProtocolViolation, static (ref writer, _, _) => writer.TryWritePing()) { SetsReservedBits = true },
     ];
 
-    /// <summary>Those that only a connection with several paths knows.</summary>
+    /// <summary>The violations that apply only to multipath connections.</summary>
     public static IReadOnlyList<Offence> OfPaths { get; } =
     [
         new("an acknowledgement for a path that was never opened", QuicError.ProtocolViolation, static (ref writer, _, receiver) =>
@@ -88,9 +88,7 @@ internal static class Offences
             writer.TryWriteAddress(sender.IsServer ? ExtensionFrames.ReachOut : ExtensionFrames.AddAddress, 1, sender.Node.Address)),
     ];
 
-    /// <summary>
-    /// Has one end send a packet of these frames, with its own keys and its own next number. It arrives at once.
-    /// </summary>
+    /// <summary>Builds a packet with the sender's keys and next packet number, and delivers it immediately.</summary>
     public static void Send(QuicEnd sender, QuicEnd receiver, FrameSource frames, bool setsReservedBits = false)
     {
         const int NumberLength = 4;

@@ -3,12 +3,12 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Simulation.Quic;
 
-// Every server has two addresses, and a client may go on at the other one, or at the relay.
+// Migration: every server has two addresses, and a client may switch to the other address or to the relay.
 internal sealed partial class QuicEnd
 {
     private IPEndPoint? _movesTo;
 
-    /// <summary>The client looks for the server elsewhere.</summary>
+    /// <summary>Migrates the client to another server address, or to an unreachable one.</summary>
     public void Move(bool isToNobody)
     {
         var server = world.Nodes[conversation.Plan.Server];
@@ -17,13 +17,13 @@ internal sealed partial class QuicEnd
             : core.Path.Remote.Equals(server.Address) ? server.SecondAddress : server.Address;
         world.Loop.Faults.Count(FaultKind.Move);
         world.Loop.Record(node.Index, "move", (ulong)_movesTo.Port);
-        node.OnValidated(_movesTo);     // it chose the address itself
+        node.OnValidated(_movesTo);     // the amplification limit does not apply to an address that the client chose
         oracle.AllowProbe();
         core.TryMigrate(node.LocalNow, new PathAddress(_movesTo));
         node.Poke();
     }
 
-    /// <summary>The client is where it wanted to go, and the server answers from there.</summary>
+    /// <summary>Checks that the client uses the migration target and that the server replies from that address.</summary>
     private void CheckPlace(QuicEnd server)
     {
         Require(_movesTo is null || core.Path.Remote.Equals(_movesTo), "moves succeed", $"the client is at {core.Path}, not at {_movesTo}");

@@ -2,12 +2,12 @@ using Mosaik.Quic.Connection.Multipath;
 
 namespace Mosaik.Simulation.Quic;
 
-// What holds for connections with several paths.
+// Invariants of multipath connections.
 internal sealed partial class QuicEnd
 {
     private const string Invariant = "paths are found and kept";
 
-    /// <summary>After every turn: data does not wait on a silent path while another one answers.</summary>
+    /// <summary>Checks after every turn that data does not stay on an unresponsive path while another path is healthy.</summary>
     public void CheckCarrier()
     {
         if (!core.IsOpen || !core.IsHandshakeConfirmed || core.UnansweredProbes <= PathManager.SuspectProbeTimeouts)
@@ -19,7 +19,7 @@ internal sealed partial class QuicEnd
         }
     }
 
-    /// <summary>At rest both ends have the same books, and all ids that they may need.</summary>
+    /// <summary>Checks that both sides of an idle connection have the same paths, and connection ids for each.</summary>
     private void CheckPaths(QuicEnd server)
     {
         Require(Books() == server.Books(), Invariant, $"its paths are {Books()}, those of the server {server.Books()}");

@@ -2,20 +2,20 @@ using Mosaik.Quic.Paths;
 
 namespace Mosaik.Simulation.Quic;
 
-// A client that stays after everything is said: what was lost must have been made up for by then, and what no honest
-// peer sends must end the connection with the right error.
+// The idle phase of a client that stays connected after its streams are done: all losses must have been recovered, and an injected protocol
+// violation must close the connection with the right error.
 internal sealed partial class QuicEnd
 {
-    // A probe timer that doubled through a blockade needs as long as the blockade, and no connection outlives one of 30 s.
+    // After an outage, the backed-off probe timer can take as long as the outage did. No connection survives an outage of 30 s.
     private static readonly TimeSpan RepairAfterFaults = TimeSpan.FromSeconds(35);
     private static readonly TimeSpan Repair = TimeSpan.FromSeconds(6);
 
-    // Two keep-alives of each end, acknowledged, twice if an answer is late.
+    // Two keep-alives per side plus their acknowledgements, doubled in case a response is late.
     private const ulong MostPacketsAtRest = 16;
 
-    private ulong _oldestId;   // of the peer's, those before it are retired
+    private ulong _oldestId;   // the peer's connection ids below this sequence number are retired
 
-    /// <summary>What the peer did wrong, or this end: the connection ends with an error.</summary>
+    /// <summary>The protocol violation injected by either side, if any. The connection must then close with its error.</summary>
     public Offence? Offence { get; private set; }
 
     /// <summary>The client closes when the streams of both sides are done.</summary>
@@ -29,12 +29,12 @@ internal sealed partial class QuicEnd
             Close();
             return;
         }
-        // Either side may replace the ids that it gave before.
+        // Either side may retire the connection ids that it issued earlier.
         if (world.Relay is null && LivingServer is { } server && (conversation.Script & 1) == 0)
             AskToRetire(server);
         else if (world.Relay is null)
             LivingServer?.AskToRetire(this);
-        // Its own streams are done as soon as all is acknowledged; the server's application may begin to read later.
+        // The client's streams are done once they are acknowledged, but the server's application may start reading later.
         if (conversation.Plan.IsFinal && (conversation.Script & 4) == 0)
             Move(isToNobody: false);
         var quiet = new[] { world.FaultsEnd, world.Loop.Now, conversation.Plan.ReadsFrom }.Max();
@@ -46,7 +46,7 @@ internal sealed partial class QuicEnd
                 sent = CheckRest() - sent;
                 Require(sent <= MostPacketsAtRest * (world.Relay is null ? 1u : 2u) || QuicNode.IsRelayed(core.Path.Remote), "losses are repaired", $"{sent} packets in {Repair.TotalSeconds} s although nobody has anything to say");
                 if (conversation.Plan.Offence is { } offence)
-                    Offend(LivingServer!, world.Relay is not null && offence < Offences.OfPaths.Count ? Offences.OfPaths[offence] : Offences.All[offence]);   // checked to be there
+                    Offend(LivingServer!, world.Relay is not null && offence < Offences.OfPaths.Count ? Offences.OfPaths[offence] : Offences.All[offence]);   // verified by the idle check
                 else
                     Close();
             });
@@ -58,7 +58,7 @@ internal sealed partial class QuicEnd
 
     private void Close() => core.Close(node.LocalNow, DoneCode, "done");
 
-    /// <summary>Both ends agree that all is well. Returns how many packets they have sent.</summary>
+    /// <summary>Checks that neither side has pending work. Returns the total number of packets sent.</summary>
     private ulong CheckRest()
     {
         var server = LivingServer;
@@ -81,7 +81,7 @@ internal sealed partial class QuicEnd
         return core.Statistics.PacketsSent + server.Core.Statistics.PacketsSent;
     }
 
-    /// <summary>The peer gives its newest id again and asks to retire all before it.</summary>
+    /// <summary>Makes the peer reissue its newest connection id with a request to retire all earlier ones.</summary>
     private void AskToRetire(QuicEnd peer)
     {
         if (oracle.NewestId is not { } newest || newest.Sequence <= core.RemoteIds.CurrentSequence)

@@ -2,7 +2,7 @@ using Mosaik.Quic.Streams;
 
 namespace Mosaik.Simulation.Quic;
 
-// What the application does with streams: a function of the script of its conversation.
+// The application's stream operations, driven by the conversation's script.
 internal sealed partial class QuicEnd
 {
     private readonly List<LiveStream> _streams = [];   // few at a time
@@ -108,7 +108,7 @@ internal sealed partial class QuicEnd
                 slice[i] = conversation.ByteAt(stream.Id, isServer, (ulong)(stream.Written + i));
             var (status, accepted, _) = core.Write(stream.Id, slice);
             if (status != StreamStatus.Open)
-                return;   // the connection or the stream has ended, and the event is on its way
+                return;   // the connection or stream is closed; an event follows
             stream.Written += accepted;
             if (accepted < slice.Length)
                 return;   // Writable follows
@@ -158,7 +158,7 @@ internal sealed partial class QuicEnd
         });
     }
 
-    /// <summary>The application is busy with something else for long: the peer may send no more than the windows allow.</summary>
+    /// <summary>Simulates an application that does not read for a long time, so that flow control must stop the peer.</summary>
     private void ReadLater(LiveStream stream)
     {
         if (stream.IsReadScheduled)
@@ -172,7 +172,7 @@ internal sealed partial class QuicEnd
         });
     }
 
-    /// <summary>Reads and checks once; false when there is no more for now.</summary>
+    /// <summary>Reads and verifies one buffer. Returns false if no more data is available now.</summary>
     private bool ReadOnce(LiveStream stream, in StreamScript script, int most)
     {
         var buffer = _buffer.AsSpan(0, Math.Min(most, _buffer.Length));
@@ -210,7 +210,7 @@ internal sealed partial class QuicEnd
         core.StopSending(stream.Id, StreamScript.CodeOf(stream.Id));
     }
 
-    /// <summary>The client closed because everything was acknowledged: all of it must be here.</summary>
+    /// <summary>Checks that all data was received, after the client closed because all of it was acknowledged.</summary>
     private void CheckAllArrived()
     {
         foreach (var stream in _streams)

@@ -6,13 +6,13 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Quic;
 
 /// <summary>
-/// One end of a conversation: the application. It acts on events only, knows every byte it must receive, and
-/// judges how the connection ends.
+/// The simulated application on one side of a connection. It is driven by events, verifies every received byte, and checks the close
+/// reason.
 /// </summary>
 internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation, QuicNode node, QuicConnectionCore core, ConnectionOracle oracle, bool isServer)
     : IConnectionListener
 {
-    /// <summary>The code of a close after everything was done.</summary>
+    /// <summary>The application close code for a completed conversation.</summary>
     public const ulong DoneCode = 204;
 
     private const int ExportLength = 32;
@@ -36,7 +36,7 @@ internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation
 
     public bool IsClosed { get; private set; }
 
-    /// <summary>All streams of both sides are done, and the close was ours.</summary>
+    /// <summary>Whether all streams of both sides have finished. Set only on the client, which then closes the connection.</summary>
     public bool HasCompleted { get; private set; }
 
     public bool IsOver => _isDrained || _isCrashed;
@@ -49,7 +49,7 @@ internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation
         ? conversation.Client is { } client ? [client.Oracle] : []
         : conversation.Servers.Select(static end => end.Oracle);
 
-    /// <summary>Where it stands, for the message of a failure.</summary>
+    /// <summary>Describes the current state for a failure message.</summary>
     public string Describe() => $"{core.State}, {_finished} of {conversation.TotalStreams} streams done, open: "
         + string.Join(' ', _streams.Select(static s => $"{s.Id.Value}(w{s.Written}{(s.IsSendDone ? "." : "")} r{s.Read}{(s.IsReceiveDone ? "." : "")})"));
 
@@ -96,7 +96,7 @@ internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation
         CloseWhenDone();
     }
 
-    /// <summary>Both ends agree on who they are, on the protocol and on keys.</summary>
+    /// <summary>Checks that both sides agree on identities, ALPN and exported keys.</summary>
     private void CheckAgreement()
     {
         var peer = world.Nodes[isServer ? conversation.Plan.Client : conversation.Plan.Server];
@@ -108,7 +108,7 @@ internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation
         IEnumerable<QuicEnd> others = isServer ? conversation.Client is { } client ? [client] : [] : conversation.Servers;
         foreach (var other in others.Where(static end => end.Exported is not null))
         {
-            // A server that lost its memory may have a second connection for one client; only one of them can agree.
+            // A server that lost its state may have two connections for one client, and only one of them has matching keys.
             if (conversation.Servers.Count == 1)
                 Require(other.Exported!.AsSpan().SequenceEqual(exported), "both ends agree", "the ends export different keys");   // filtered above
         }

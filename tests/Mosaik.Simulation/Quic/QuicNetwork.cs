@@ -6,9 +6,8 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Quic;
 
 /// <summary>
-/// The links between nodes: delay, bandwidth, loss, duplication, reordering, size limits, bit flips, blockades, and
-/// addresses that change. To the network a datagram is opaque, but for the copies of first packets that iroh clients
-/// send from several addresses.
+/// Simulates the links between nodes: delay, bandwidth, loss, duplication, reordering, size limits, bit flips, outages and address changes.
+/// Datagrams are opaque, except that Initial packets may be duplicated from a second address, as iroh clients do.
 /// </summary>
 internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? relay)
 {
@@ -20,16 +19,14 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? rela
 
     private bool IsFaulty => loop.Now < plan.FaultsEnd;
 
-    /// <summary>Datagrams to an address reach a node from now on.</summary>
+    /// <summary>Routes datagrams for an address to a node.</summary>
     public void Attach(IPEndPoint address, QuicNode node) => _nodesByAddress.Add(address, node);
 
-    /// <summary>Datagrams to an address reach nobody any more.</summary>
+    /// <summary>Makes an address unreachable.</summary>
     public void Detach(IPEndPoint address) => _nodesByAddress.Remove(address);
 
-    /// <summary>Who is at an address.</summary>
     public QuicNode? Find(IPEndPoint address) => _nodesByAddress.GetValueOrDefault(address);
 
-    /// <summary>A node sends a datagram.</summary>
     public void Send(QuicNode source, IPEndPoint from, IPEndPoint to, Ecn ecn, ReadOnlySpan<byte> bytes)
     {
         loop.Record(source.Index, "send", (ulong)to.Port, bytes);
@@ -104,7 +101,7 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? rela
 
     private void Arrive(Datagram datagram)
     {
-        // The address may have moved on while the datagram was under way.
+        // The node may have changed its address while the datagram was in flight.
         if (Find(datagram.To) is not { } node)
             return;
         if (relay?.HasRouter[node.Index] == true && !QuicNode.IsRelayed(datagram.To) && !_openWays.Contains((datagram.To, datagram.From)))
@@ -116,9 +113,7 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? rela
         node.Receive(datagram);
     }
 
-    /// <summary>
-    /// A line of limited bandwidth has a queue of 64 datagrams or one bandwidth-delay product, whichever is more.
-    /// </summary>
+    /// <summary>A bandwidth-limited link queues 64 datagrams or one bandwidth-delay product, whichever is larger.</summary>
     private bool TryQueue(int source, int destination, int length, out TimeSpan departure)
     {
         departure = loop.Now;

@@ -12,8 +12,8 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Quic;
 
 /// <summary>
-/// One endpoint core with its clock, address and timer. Datagrams that arrive at one time are one receive drain; after
-/// it, and after every operation of the application, the node takes a turn: timers, output, events.
+/// One endpoint core with its clock, address and timer. Datagrams that arrive at the same instant form one batch. After each batch and each
+/// application operation, the node runs a turn: timers, output, then events.
 /// </summary>
 internal sealed class QuicNode
 {
@@ -50,7 +50,6 @@ internal sealed class QuicNode
         Core = new QuicEndpointCore(_settings);
     }
 
-    /// <summary>An address that leads nowhere.</summary>
     public static IPEndPoint Nobody { get; } = IPEndPoint.Parse("10.99.0.1:9");
 
     public int Index { get; }
@@ -64,10 +63,10 @@ internal sealed class QuicNode
     /// <summary>The address others see.</summary>
     public IPEndPoint Address { get; private set; }
 
-    /// <summary>The second address of the host: some dial it, and copies of first packets come from it.</summary>
+    /// <summary>The host's second address. Some clients dial it, and duplicated Initial packets come from it.</summary>
     public IPEndPoint SecondAddress { get; }
 
-    /// <summary>Where others reach it through the relay, whatever its own address is.</summary>
+    /// <summary>The node's address at the relay, which never changes.</summary>
     public IPEndPoint RelayAddress { get; }
 
     public BlockPool Buffers => _settings.Connection.Buffers;
@@ -75,13 +74,12 @@ internal sealed class QuicNode
     /// <summary>How often the node was restarted.</summary>
     public int Restarts { get; private set; }
 
-    /// <summary>What its clock shows.</summary>
+    /// <summary>The time on the node's own clock.</summary>
     public TimeSpan LocalNow => ToLocal(_world.Loop.Now);
 
-    /// <summary>Whether an address is one of the relay.</summary>
     public static bool IsRelayed(IPEndPoint address) => address.Port == RelayPort;
 
-    /// <summary>The node finds out where it is, and tells its peers.</summary>
+    /// <summary>Advertises the node's current addresses to its peers.</summary>
     public void TellAddresses()
     {
         if (_world.Relay is not { } relay)
@@ -92,7 +90,7 @@ internal sealed class QuicNode
         Poke();
     }
 
-    /// <summary>Dials a node and takes a turn.</summary>
+    /// <summary>Starts a connection to a node.</summary>
     public QuicConnectionCore? Connect(QuicNode server, IPEndPoint address, out ConnectionOracle? oracle)
     {
         _newestOracle = null;
@@ -103,17 +101,17 @@ internal sealed class QuicNode
         return core;
     }
 
-    /// <summary>A datagram arrived; it is handled with all others of this instant.</summary>
+    /// <summary>Queues a datagram for the batch of the current instant.</summary>
     public void Receive(Datagram datagram)
     {
         _inbox.Add(datagram);
         WakeAt(_world.Loop.Now);
     }
 
-    /// <summary>Makes sure that the node takes a turn now.</summary>
+    /// <summary>Schedules a turn for the current instant.</summary>
     public void Poke() => WakeAt(_world.Loop.Now);
 
-    /// <summary>The port changes, as behind a NAT that forgot its mapping, or the whole address, as in another network.</summary>
+    /// <summary>Changes the port (NAT rebinding) or the whole address (a move to another network).</summary>
     public void ChangeAddress(bool isOtherNetwork)
     {
         _world.Network.Detach(Address);
@@ -124,7 +122,7 @@ internal sealed class QuicNode
         if (_world.Relay is not null)
             _world.Loop.Schedule(isOtherNetwork ? _world.Loop.Now : new[] { _world.Loop.Now + TimeSpan.FromSeconds(1), _world.FaultsEnd }.Min(), TellAddresses);
         if (!isOtherNetwork)
-            return;   // nobody tells who is behind a NAT
+            return;   // a node is not notified of a NAT rebinding
         foreach (var connection in Core.Connections.ToArray())
         {
             (connection.Listener as QuicEnd)?.Oracle.AllowProbe();
@@ -133,7 +131,7 @@ internal sealed class QuicNode
         Poke();
     }
 
-    /// <summary>The process dies and comes back with the same identity and no memory.</summary>
+    /// <summary>Simulates a crash and a restart with the same identity but no connection state.</summary>
     public void Restart()
     {
         Restarts++;
@@ -156,7 +154,7 @@ internal sealed class QuicNode
             AccountOf(chosen).IsValidated = true;
     }
 
-    /// <summary>The peer says that it may be at an address: small challenges may go there.</summary>
+    /// <summary>Records an address that the peer advertised. Small path challenges may be sent to it.</summary>
     public void OnNamed(IPEndPoint address) => AccountOf(address).IsNamed = true;
 
     private EndpointSettings CreateSettings(byte[] seed)
@@ -169,8 +167,8 @@ internal sealed class QuicNode
             1 => [CipherSuite.ChaCha20Poly1305Sha256, CipherSuite.Aes128GcmSha256],
             _ => [CipherSuite.Aes256GcmSha384, CipherSuite.Aes128GcmSha256, CipherSuite.ChaCha20Poly1305Sha256],
         };
-        // A client sends a share for its first group only: one that prefers the other group than the server causes a
-        // HelloRetryRequest when the server speaks nothing else.
+        // A client sends a key share only for its first group, so a server that supports only the other group responds with a
+        // HelloRetryRequest.
         NamedGroup[] groups = _plan.ForceHelloRetryRequest ? [NamedGroup.P256] : [NamedGroup.X25519, NamedGroup.P256];
         return new EndpointSettings
         {
@@ -308,7 +306,7 @@ internal sealed class QuicNode
                 throw new InvariantViolationException("no amplification", $"n{Index} sent {account.Sent} bytes to {transmit.Path.Remote}, "
                     + $"which is not validated and sent {account.Received}");
             }
-            // Who is asked at its second address has to answer from it.
+            // A reply must come from the address at which the request arrived.
             var from = IsRelayed(transmit.Path.Remote) ? RelayAddress
                 : transmit.Path.Local is { } local && local.Equals(SecondAddress.Address) ? SecondAddress : Address;
             _world.Network.Send(this, from, transmit.Path.Remote, transmit.Ecn, _buffer.AsSpan(at, length));
@@ -339,7 +337,7 @@ internal sealed class QuicNode
 
     private TimeSpan ToLocal(TimeSpan global) => _plan.ClockOffset + global + TimeSpan.FromTicks(global.Ticks * _plan.ClockPpm / 1_000_000);
 
-    /// <summary>The first moment of the world at which the clock shows at least <paramref name="local"/>.</summary>
+    /// <summary>Returns the earliest simulation time at which the node's clock shows at least <paramref name="local"/>.</summary>
     private TimeSpan ToGlobal(TimeSpan local)
     {
         var sinceStart = local - _plan.ClockOffset;
@@ -349,7 +347,7 @@ internal sealed class QuicNode
         return global;
     }
 
-    /// <summary>What was exchanged with one address.</summary>
+    /// <summary>The traffic exchanged with one address, for checking the anti-amplification limit.</summary>
     private sealed class Account
     {
         public long Received { get; set; }

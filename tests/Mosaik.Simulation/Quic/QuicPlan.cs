@@ -2,13 +2,13 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Quic;
 
-/// <summary>How one node is built.</summary>
+/// <summary>The configuration of one node.</summary>
 internal sealed record NodePlan
 {
-    /// <summary>Clock rate in parts per million of deviation.</summary>
+    /// <summary>The clock drift, in parts per million.</summary>
     public long ClockPpm { get; init; }
 
-    /// <summary>What its clock shows at the start.</summary>
+    /// <summary>The initial value of the node's clock.</summary>
     public TimeSpan ClockOffset { get; init; }
 
     public ulong KeyUpdateAfterPackets { get; init; }
@@ -31,10 +31,10 @@ internal sealed record NodePlan
 
     public bool UseCubic { get; init; }
 
-    /// <summary>Instead of CUBIC or NewReno.</summary>
+    /// <summary>Whether to use BBR instead of CUBIC or NewReno.</summary>
     public bool UseBbr { get; init; }
 
-    /// <summary>By how much receive windows may grow.</summary>
+    /// <summary>The factor by which receive windows may grow.</summary>
     public ulong WindowGrowth { get; init; } = 1;
 
     public ulong LargestConnectionWindow => ConnectionWindow * WindowGrowth;
@@ -51,11 +51,13 @@ internal sealed record NodePlan
 
     public TimeSpan IdleTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Unread bytes of all connections above which those with more than their share get no more credit.</summary>
+    /// <summary>
+    /// The limit on unread bytes across all connections. Above it, connections over their share get no more flow control credit.
+    /// </summary>
     public long ReceiveBudget { get; init; } = 256 * 1024 * 1024;
 }
 
-/// <summary>What the network does to datagrams while faults are on; latency and bandwidth stay to the end.</summary>
+/// <summary>The link conditions during the fault phase. Latency and bandwidth apply to the whole run.</summary>
 internal sealed record LinkPlan
 {
     public TimeSpan Latency { get; init; }
@@ -88,35 +90,34 @@ internal sealed record Blockade(TimeSpan From, TimeSpan To, int Source, int Dest
 /// <summary>One connection to make, and what is sent over it.</summary>
 internal sealed record DialPlan(int Client, int Server, TimeSpan At, ulong Script)
 {
-    /// <summary>It begins after the last fault: nothing can excuse that it does not come to its end.</summary>
+    /// <summary>Whether the connection starts after the last fault and therefore must complete.</summary>
     public bool IsFinal { get; init; }
 
     /// <summary>The client knows the server by its second address.</summary>
     public bool ToSecondAddress { get; init; }
 
-    /// <summary>When everything is said the client stays for a while, until nothing is left to repeat.</summary>
+    /// <summary>Whether the client stays connected after its streams finish, until all retransmissions are done.</summary>
     public bool Lingers { get; init; }
 
     /// <summary>Neither end reads before this time, so that windows fill up.</summary>
     public TimeSpan ReadsFrom { get; init; }
 
-    /// <summary>Which of <see cref="Offences"/> ends it; null = none.</summary>
+    /// <summary>The index in <see cref="Offences"/> of the violation to inject at the end, or null for none.</summary>
     public int? Offence { get; init; }
 }
 
-/// <summary>A change of a node's address: of the port, as behind a NAT, or of all of it, as in another network.</summary>
+/// <summary>A change of a node's port (NAT rebinding) or of its whole address (a move to another network).</summary>
 internal sealed record AddressChange(TimeSpan At, int Node, bool IsOtherNetwork);
 
-/// <summary>A client looks for its server at the other address, or where nobody is.</summary>
-/// <param name="At">When.</param>
-/// <param name="Client">Which of the clients that live then.</param>
-/// <param name="IsToNobody">Whether nobody is there.</param>
+/// <summary>A client's migration to the server's other address or to an unreachable address.</summary>
+/// <param name="At">The time of the migration.</param>
+/// <param name="Client">Selects one of the clients that are open at that time.</param>
+/// <param name="IsToNobody">Whether the target is unreachable.</param>
 internal sealed record Move(TimeSpan At, int Client, bool IsToNobody);
 
 /// <summary>
-/// Everything that will go wrong in a run, drawn from the stream <c>plan</c> of its seed. Swarm testing (ISSTA 2012):
-/// each kind of fault is on with probability ½ and its rate drawn log-uniformly, so that seeds differ in kinds and not
-/// only in luck.
+/// The faults of one run, drawn from the seed's random stream <c>plan</c>. Swarm testing (ISSTA 2012): each kind of fault is enabled with
+/// probability ½ and has a log-uniform rate, so seeds differ in the kinds of faults as well as in their timing.
 /// </summary>
 internal sealed class QuicPlan
 {
@@ -131,7 +132,7 @@ internal sealed class QuicPlan
         var dials = new List<DialPlan>();
         for (var i = 1 + Below(3); i > 0; i--)
         {
-            // The first client can talk to everybody: a run in which nobody has anything to say shows nothing.
+            // The first client is node 0, which always uses a supported QUIC version, so that every run transfers data.
             var client = dials.Count == 0 ? 0 : Below(count);
             var server = (client + 1 + Below(count - 1)) % count;
             dials.Add(new DialPlan(client, server, Duration(1, 3000), random.NextUInt64())
@@ -141,7 +142,7 @@ internal sealed class QuicPlan
             });
         }
         Blockades = DrawBlockades(count);
-        // Clients follow a server as servers follow a client; two that move at the same time lose each other.
+        // Either clients or servers change their address, not both: peers that move at the same time lose each other.
         var serversMove = Chance(0.3);
         AddressChanges = [.. Times(0.5, 10).Select(at => new AddressChange(at, Below(count), Chance(0.3)))
             .Where(change => !dials.Exists(dial => change.Node == (serversMove ? dial.Client : dial.Server)))];
@@ -153,7 +154,7 @@ internal sealed class QuicPlan
         Dials =
         [
             .. dials.Select(dial => Chance(0.15) ? dial with { ReadsFrom = FaultsEnd + Duration(1, 200_000) } : dial),
-            // After the last fault everybody must be able to talk again.
+            // After the last fault, every pair must be able to connect again.
             .. dials.Select(dial => dial with
             {
                 At = FaultsEnd + TimeSpan.FromMilliseconds(1),
@@ -180,7 +181,7 @@ internal sealed class QuicPlan
 
     public IReadOnlyList<Move> Moves { get; }
 
-    /// <summary>The last fault; from here on everything must come to its end within 60 seconds.</summary>
+    /// <summary>The end of the fault phase. The deadlines for completing all conversations start here.</summary>
     public TimeSpan FaultsEnd { get; }
 
     private NodePlan DrawNode(int index)

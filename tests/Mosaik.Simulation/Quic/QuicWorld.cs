@@ -4,8 +4,8 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Quic;
 
 /// <summary>
-/// The world <c>quic</c>: connection and endpoint cores under swarm faults. In <c>quic/paths</c> all connections begin at a relay
-/// and look for a direct path through routers.
+/// The <c>quic</c> simulation: connection and endpoint cores under random faults (swarm testing). In <c>quic/paths</c>, connections start
+/// on a relay and use NAT traversal to find a direct path.
 /// </summary>
 internal sealed class QuicWorldKind(bool hasRelay = false) : IWorld
 {
@@ -38,14 +38,14 @@ internal sealed class QuicWorldKind(bool hasRelay = false) : IWorld
 }
 
 /// <summary>
-/// One run: nodes, network, conversations and the plan of their troubles. It ends when every conversation has come to
-/// its end after the last fault, and fails when that takes more than 100 virtual seconds.
+/// One run: the nodes, network, conversations and fault plan. It fails if the conversations have not finished within 100 virtual seconds of
+/// the last fault.
 /// </summary>
 internal sealed class QuicWorld
 {
     private static readonly TimeSpan QuietPhase = TimeSpan.FromSeconds(100);
 
-    // Some read nothing for 200 s, which must not keep others from their end.
+    // A separate deadline for conversations whose readers stall for up to 200 s. They must not delay the others.
     private static readonly TimeSpan LongestReaders = TimeSpan.FromSeconds(300);
 
     private readonly QuicPlan _plan;
@@ -74,7 +74,7 @@ internal sealed class QuicWorld
 
     public EventLoop Loop { get; }
 
-    /// <summary>The relay and the routers; null in a world without.</summary>
+    /// <summary>The relay and NAT configuration, or null if the simulation has no relay.</summary>
     public RelayPlan? Relay { get; }
 
     public QuicNetwork Network { get; }
@@ -88,17 +88,17 @@ internal sealed class QuicWorld
     /// <summary>When the last fault is over.</summary>
     public TimeSpan FaultsEnd => _plan.FaultsEnd;
 
-    /// <summary>Packets opened by the datagram being handled.</summary>
+    /// <summary>The number of packets decrypted from the current datagram.</summary>
     public int PacketsOpened { get; set; }
 
-    /// <summary>Whether the datagram being handled was changed on its way.</summary>
+    /// <summary>Whether the current datagram was corrupted in transit.</summary>
     public bool IsDamaged { get; set; }
 
     private bool IsOver => _dialsLeft == 0 && Loop.Now >= _plan.FaultsEnd
         && _conversations.TrueForAll(static conversation => conversation.IsOver)
         && Nodes.All(static node => node.Core.ConnectionCount == 0);
 
-    /// <summary>Runs to the end; a partial run is not judged at its end.</summary>
+    /// <summary>Runs the simulation. A partial run skips the final checks.</summary>
     public void Run(bool isPartial)
     {
         SchedulePlan();
@@ -115,11 +115,11 @@ internal sealed class QuicWorld
         }
     }
 
-    /// <summary>A client's first packet made a connection.</summary>
+    /// <summary>Attaches a new server connection to its conversation.</summary>
     public void OnAccepted(QuicNode node, QuicConnectionCore core, ConnectionOracle oracle, ulong clientId)
     {
         if (!_byClientId.TryGetValue(clientId, out var conversation))
-            return;   // a damaged packet; the connection is forgotten unless something authentic follows
+            return;   // a corrupted packet; the connection is discarded unless a valid one follows
         if (core.State == ConnectionState.Drained)
             return;
         var end = new QuicEnd(this, conversation, node, core, oracle, isServer: true);
@@ -128,7 +128,7 @@ internal sealed class QuicWorld
         core.Listener = end;
     }
 
-    /// <summary>Something happened on a connection.</summary>
+    /// <summary>Dispatches a connection event to the application.</summary>
     public void OnEvent(QuicNode node, QuicConnectionCore core, in ConnectionEvent e)
     {
         if (core.Listener is QuicEnd end)
@@ -218,7 +218,7 @@ internal sealed class QuicWorld
         client.Poke();
     }
 
-    /// <summary>As much as fits into the quiet phase, whatever the windows and the line.</summary>
+    /// <summary>Returns a stream size that can be transferred within the quiet phase, given the windows and the bandwidth.</summary>
     private int LargestStream(NodePlan client, NodePlan server)
     {
         double largest = 300_000;

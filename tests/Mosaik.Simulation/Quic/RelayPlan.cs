@@ -2,16 +2,15 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Quic;
 
-/// <summary>A time during which nothing passes through the relay, or nothing beside it, in one direction or both.</summary>
-/// <param name="From">Its begin.</param>
-/// <param name="To">Its end.</param>
-/// <param name="IsOfRelay">Which of the two ways it is.</param>
-/// <param name="Source">Whose datagrams are lost; null = everybody's.</param>
+/// <summary>A one-way or two-way outage of the relayed or the direct paths.</summary>
+/// <param name="From">The start time.</param>
+/// <param name="To">The end time.</param>
+/// <param name="IsOfRelay">True if relayed paths fail, false if direct paths fail.</param>
+/// <param name="Source">The node whose datagrams are lost, or null for all nodes.</param>
 internal sealed record Outage(TimeSpan From, TimeSpan To, bool IsOfRelay, int? Source);
 
 /// <summary>
-/// The second way between all nodes, with a delay and losses of its own, and the routers in the first one. Drawn from the stream
-/// <c>relay</c> of the seed.
+/// The delay and loss of the relayed paths, and the NATs on the direct paths. Drawn from the seed's random stream <c>relay</c>.
 /// </summary>
 internal sealed class RelayPlan
 {
@@ -32,16 +31,16 @@ internal sealed class RelayPlan
         Outages = outages;
     }
 
-    /// <summary>How many times as long as the direct way the relayed one takes.</summary>
+    /// <summary>The latency of a relayed path as a multiple of the direct latency.</summary>
     public double Slowness { get; }
 
-    /// <summary>What the relay loses besides, while faults are on.</summary>
+    /// <summary>The relay's additional loss rate during the fault phase.</summary>
     public double Loss { get; }
 
-    /// <summary>By node: whether its router lets in only whom it has written to, from the address that is asked.</summary>
+    /// <summary>Per node: whether a NAT drops incoming datagrams unless the node has first sent on the same address pair.</summary>
     public IReadOnlyList<bool> HasRouter { get; }
 
-    /// <summary>By node: whether it also names its second address, and one where nobody is.</summary>
+    /// <summary>Per node: whether it also advertises its second address and an unreachable one.</summary>
     public IReadOnlyList<bool> NamesMore { get; }
 
     public IReadOnlyList<Outage> Outages { get; }

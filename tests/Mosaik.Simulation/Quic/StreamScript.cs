@@ -1,25 +1,25 @@
 namespace Mosaik.Simulation.Quic;
 
-/// <summary>How a writer ends a stream, or a reader.</summary>
+/// <summary>How one direction of a stream is terminated.</summary>
 internal enum StreamEnding : byte
 {
-    /// <summary>With FIN, after everything; the reader reads to it.</summary>
+    /// <summary>The writer sends all data and FIN, and the reader reads all of it.</summary>
     Complete,
 
-    /// <summary>The writer resets after a part.</summary>
+    /// <summary>The writer resets the stream partway through.</summary>
     Reset,
 
-    /// <summary>The reader stops after a part.</summary>
+    /// <summary>The reader sends STOP_SENDING partway through.</summary>
     Stopped,
 }
 
 /// <summary>
-/// What happens on one direction of one stream: a pure function of the conversation's script and the stream, so that
-/// both ends know it without telling each other.
+/// The behavior of one direction of one stream. It is a pure function of the conversation's seed and the stream id, so both sides can
+/// compute it independently.
 /// </summary>
 internal readonly record struct StreamScript(int Length, StreamEnding Ending, int EndsAt, int Slice, bool IsSlow)
 {
-    /// <summary>The code of a reset, and of a stop, by stream.</summary>
+    /// <summary>Returns the error code used to reset or stop a stream.</summary>
     public static ulong CodeOf(ulong id) => (id * 3) + 7;
 
     /// <summary>The script of a direction.</summary>

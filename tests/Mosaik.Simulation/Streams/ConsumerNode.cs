@@ -7,7 +7,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>A node that consumes: it may crash, restart under its key, and be slow.</summary>
+/// <summary>A consumer node. It may crash, restart with the same key, or read slowly.</summary>
 internal sealed class ConsumerNode
 {
     private static readonly TimeSpan LongestFirstBackoff = TimeSpan.FromMilliseconds(750);
@@ -32,26 +32,26 @@ internal sealed class ConsumerNode
 
     public int Index { get; }
 
-    /// <summary>How often it has subscribed before.</summary>
+    /// <summary>The number of earlier consumer instances on this node.</summary>
     public int Life { get; private set; } = -1;
 
     /// <summary>Null while the node is down.</summary>
     public Network? Network { get; private set; }
 
-    /// <summary>Whether something is being done to it.</summary>
+    /// <summary>Whether a fault is being applied to the node.</summary>
     public bool IsBusy { get; set; }
 
-    /// <summary>Until when it does not read.</summary>
+    /// <summary>The time until which the application does not read.</summary>
     public TimeSpan PausedUntil { get; set; }
 
-    /// <summary>What its application has taken since it subscribed.</summary>
+    /// <summary>The number of messages that the application has read since it subscribed.</summary>
     public long Taken => _taken;
 
     public PeerId Id => _key.PeerId;
 
     public IPAddress? Host => Network?.Local.Endpoint.LocalAddresses[0].Address;
 
-    /// <summary>Subscriptions, made or in the making.</summary>
+    /// <summary>The number of established and pending subscriptions.</summary>
     public int Subscriptions => _consumer?.Producers.Count ?? 0;
 
     public int ConnectedProducers => _consumer?.Producers.Count(static p => p.IsConnected) ?? 0;
@@ -74,7 +74,7 @@ internal sealed class ConsumerNode
         Open();
     }
 
-    /// <summary>Loses what producers ask for, or has it again.</summary>
+    /// <summary>Removes or restores the tag or ticket that producers require.</summary>
     public void SetWelcome(bool isWelcome)
     {
         var discovery = Network?.Discovery;
@@ -87,9 +87,7 @@ internal sealed class ConsumerNode
         _world.Record(TraceIndex, isWelcome ? "is welcome again" : "loses its welcome", Life);
     }
 
-    /// <summary>
-    /// Whether its connection with a producer has brought a datum, or has lasted.
-    /// </summary>
+    /// <summary>Whether the connection to a producer has delivered a message or has lasted for <see cref="HealthyAfter"/>.</summary>
     public bool IsHealthyWith(ProducerNode producer) =>
         IsConnectedTo(producer) && _atConnect.TryGetValue(producer, out var connect)
         && (DatumsOf(producer) > connect.Datums || _world.Now - connect.At >= HealthyAfter);
@@ -139,10 +137,10 @@ internal sealed class ConsumerNode
         await EndLoopsAsync();
     }
 
-    /// <summary>Leaves, politely or not.</summary>
+    /// <summary>Shuts the node down gracefully, or crashes it.</summary>
     public async Task StopAsync(bool crash = false)
     {
-        // Whoever stops a node has found it running.
+        // Callers stop only running nodes.
         var node = Network!;
         Network = null;
         _consumer = null;
@@ -153,7 +151,6 @@ internal sealed class ConsumerNode
         await EndLoopsAsync();
     }
 
-    /// <summary>Whether it is subscribed to a producer now, by what both ends say.</summary>
     public bool IsConnectedTo(ProducerNode producer) => ChannelTo(producer) is { IsConnected: true };
 
     /// <summary>Whether its catalog lists a producer with the stream.</summary>
@@ -166,9 +163,8 @@ internal sealed class ConsumerNode
         && Network?.Discovery.Catalog.GetKnown(producer.Id)?.Entry.StartedAt > channel.Peer.StartedAt;
 
     /// <summary>
-    /// Whether a producer's subscription has brought it everything that was sent over it. False where the counts cannot
-    /// be compared: several connections have come after each other, or the producer has not missed an earlier process
-    /// yet.
+    /// Whether the consumer has received everything sent on a subscription. False if the counts are not comparable: the consumer has
+    /// reconnected, or the producer still lists an earlier process of this node.
     /// </summary>
     public bool HasAll(ProducerNode producer, IReadOnlyList<ChannelInfo> subscriptions, ChannelInfo subscription) =>
         subscription is { IsConnected: true } && subscriptions.Count(other => other.ConsumerId == Id) == 1
@@ -176,8 +172,8 @@ internal sealed class ConsumerNode
         && _world.Ledger.CountsOf(Index, Life, producer.Index).Connections == 1
         && ChannelTo(producer) is { IsConnected: true } mine && mine.Datums == subscription.Datums;
 
-    /// <summary>At rest: what this consumer and a producer have counted of each other.</summary>
-    /// <returns>How many datums it missed over its one connection; 0 if there was more than one.</returns>
+    /// <summary>Checks, once traffic has stopped, that the consumer's and the producer's counters agree.</summary>
+    /// <returns>The number of messages missed, or 0 if there was more than one connection.</returns>
     public long CheckCounts(ProducerNode producer, IReadOnlyList<ChannelInfo> subscriptions)
     {
         if (_consumer is { } consumer && consumer.Datums != _taken)
@@ -226,7 +222,7 @@ internal sealed class ConsumerNode
                     TraceIndex, "got", (((long)datum.Producer << 8) | (uint)datum.Handle) << 32 | (uint)datum.Number);
                 _world.Ledger.OnReceived(Index, life, datum);
                 if (consumer != _consumer || _world.IsQuiet)
-                    continue; // nothing is to be gained by being slow any more
+                    continue; // slow reading no longer tests anything
                 if (_world.Plan.IsSlow[Index])
                     await _world.DelayAsync(TimeSpan.FromMilliseconds(NextPauseMs()));
                 if (PausedUntil > _world.Now)
@@ -235,7 +231,7 @@ internal sealed class ConsumerNode
         }
     }
 
-    /// <summary>Mostly none, sometimes a short one, rarely one that is longer than any stall time-out.</summary>
+    /// <summary>Returns a read pause: usually zero, sometimes short, and rarely longer than any stall timeout.</summary>
     private int NextPauseMs() => _random.NextBelow(64) switch
     {
         0 => _random.NextBelow(9000),
@@ -243,7 +239,7 @@ internal sealed class ConsumerNode
         _ => 0,
     };
 
-    /// <summary>Notes every time the channel to a producer becomes connected, and how long it was not.</summary>
+    /// <summary>Records each connection to a producer and checks how long reconnecting took.</summary>
     private async Task WatchAsync(Consumer<Datum> consumer, int life, ProducerNode producer)
     {
         var connected = consumer.When.Subscribed().WithPredicate(peer => peer.Id == producer.Id);
@@ -271,9 +267,8 @@ internal sealed class ConsumerNode
     }
 
     /// <summary>
-    /// A connection that has brought a datum was healthy: the first delay of the backoff is the one before the next
-    /// attempt. Only where that attempt succeeds: who lags may be dropped before it has received
-    /// anything.
+    /// Checks that a connection that delivered a message resets the backoff. Applies only to plans in which the first retry must succeed;
+    /// in others, a lagging consumer may be disconnected before it receives anything.
     /// </summary>
     private void CheckReconnected(ProducerNode producer, TimeSpan? lostAt)
     {

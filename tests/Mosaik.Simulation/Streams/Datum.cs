@@ -6,15 +6,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>One datum: who sent it, in which life and through which handle, and its number there.</summary>
+/// <summary>A test message that identifies its producer, producer generation, handle and sequence number.</summary>
 /// <param name="Producer">The index of the producing node.</param>
-/// <param name="Life">How often its producer was made before.</param>
+/// <param name="Life">The number of earlier producer instances on that node.</param>
 /// <param name="Handle">The handle.</param>
-/// <param name="Number">Counts what the handle has accepted.</param>
-/// <param name="Attempt">Counts what the handle was asked to send: a refused attempt leaves its number to the next
-/// one.</param>
-/// <param name="Topic">What consumers may choose by.</param>
-/// <param name="Padding">Bytes that follow.</param>
+/// <param name="Number">The sequence number among the messages that the handle accepted.</param>
+/// <param name="Attempt">
+/// The sequence number among all send attempts on the handle. After a rejected attempt, the next one reuses <paramref name="Number"/>.
+/// </param>
+/// <param name="Topic">The value on which consumers can filter.</param>
+/// <param name="Padding">The number of padding bytes after the header.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Datum(
     int Producer, int Life, int Handle, int Number, int Attempt, int Topic, int Padding)
@@ -33,7 +34,7 @@ internal readonly record struct Datum(
         $"p{Producer}.{Life}/h{Handle} #{Number} (attempt {Attempt}, topic {Topic}, {Padding} B)";
 }
 
-/// <summary>Numbers, then a pattern that depends on them, so that bytes of another datum are noticed.</summary>
+/// <summary>Encodes the header fields and a padding pattern derived from them, so that bytes from another message are detected.</summary>
 internal sealed class DatumCodec(StreamsWorld world) : IDatumCodec<Datum>
 {
     private const int HeaderBytes = Datum.HeaderBytes;

@@ -2,7 +2,7 @@ using System.Diagnostics.Metrics;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>The meters of one node, and a listener that adds up the datums it says it has dropped.</summary>
+/// <summary>A meter factory for one node that sums its dropped-messages metric.</summary>
 internal sealed class DropCounter : IMeterFactory
 {
     private const string Dropped = "mosaik.streams.producer.items.dropped";
@@ -21,7 +21,6 @@ internal sealed class DropCounter : IMeterFactory
         _listener.Start();
     }
 
-    /// <summary>Datums that were dropped.</summary>
     public long Count { get; private set; }
 
     public Meter Create(MeterOptions options)

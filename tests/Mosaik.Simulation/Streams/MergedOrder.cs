@@ -1,19 +1,18 @@
 namespace Mosaik.Simulation.Streams;
 
 /// <summary>
-/// The order in which the datums of all handles of one producer go out: each consumer may miss some, but what two of
-/// them receive both, they receive in the same order.
+/// Checks the merged order of all handles of one producer: consumers may miss messages, but any two consumers receive their common messages
+/// in the same order.
 /// </summary>
 internal sealed class MergedOrder
 {
-    // For each datum the highest number of the other handle that somebody received before it.
+    // For each message, the other handle's highest number that any consumer received before it.
     private readonly Dictionary<(int Handle, int Number), int> _highestBefore = [];
     private readonly Dictionary<(int Consumer, int Life), int[]> _last = [];
 
-    /// <summary>How many datums of a handle somebody has received.</summary>
+    /// <summary>Returns how many distinct messages of a handle were received.</summary>
     public int CountOf(int handle) => _highestBefore.Keys.Count(key => key.Handle == handle);
 
-    /// <summary>A consumer received a datum.</summary>
     public void OnReceived(int consumer, int life, in Datum datum, StreamsWorld world)
     {
         if (!_last.TryGetValue((consumer, life), out var last))
@@ -24,8 +23,7 @@ internal sealed class MergedOrder
         if (!_highestBefore.TryGetValue(key, out var before) || last[other] > before)
             _highestBefore[key] = last[other];
 
-        // Somebody received a datum of the other handle before this one: whoever receives that datum only now, after
-        // this one, has them the other way round.
+        // This consumer received the other handle's latest message before this one. Fail if any consumer saw the opposite order.
         if (_highestBefore.TryGetValue((other, last[other]), out var earlier) && earlier >= datum.Number)
         {
             world.Fail("ST-1", $"c{consumer} received {datum} after number {last[other]} of handle {other}, "

@@ -5,20 +5,15 @@ using Mosaik.Streams;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>
-/// A node that produces: it may crash, restart under its key, withdraw its stream and offer it again.
-/// </summary>
+/// <summary>A producer node. It may crash, restart with the same key, or withdraw its stream and offer it again.</summary>
 internal sealed class ProducerNode : IDisposable
 {
-    /// <summary>What all producers produce.</summary>
     public static readonly StreamId Stream = "datums";
 
-    /// <summary>Datums that were accepted while their sender waited, and that it has not heard of yet.</summary>
+    /// <summary>The most messages that can be accepted before their waiting senders resume and record them.</summary>
     private const int Unheard = 2 * Sender.MostAtOnce;
 
-    /// <summary>
-    /// 256 KiB that the transport has taken pass through the narrowest window at the longest latency in 70 s.
-    /// </summary>
+    /// <summary>Covers the worst case: 256 KiB in the transport need 70 s at the smallest window and the highest latency.</summary>
     private const double DrainSeconds = 200;
 
     private readonly StreamsWorld _world;
@@ -43,10 +38,10 @@ internal sealed class ProducerNode : IDisposable
     /// <summary>Null while the node is down.</summary>
     public Network? Network { get; private set; }
 
-    /// <summary>Whether something is being done to it.</summary>
+    /// <summary>Whether a fault is being applied to the node.</summary>
     public bool IsBusy { get; set; }
 
-    /// <summary>Writes under way, of all handles.</summary>
+    /// <summary>The number of pending writes on all handles.</summary>
     public int Writers { get; set; }
 
     /// <summary>How often the stream has lost its last consumer.</summary>
@@ -55,7 +50,7 @@ internal sealed class ProducerNode : IDisposable
     /// <summary>A handle of the stream while it is offered.</summary>
     public Producer<Datum>? Offered => _handles is [var first, ..] ? first : null;
 
-    /// <summary>Datums accepted in this life.</summary>
+    /// <summary>The number of messages accepted in this generation.</summary>
     public long Accepted { get; private set; }
 
     public PeerId Id => _key.PeerId;
@@ -104,9 +99,8 @@ internal sealed class ProducerNode : IDisposable
         }
     }
 
-    /// <summary>Withdraws the stream: its senders are told, then its consumers.</summary>
-    /// <param name="seconds">How long a handle may take; when nothing waits to be sent, less than the time for
-    /// draining.</param>
+    /// <summary>Withdraws the stream, which notifies first its senders and then its consumers.</summary>
+    /// <param name="seconds">The time limit for closing each handle. For an idle stream, pass less than the drain timeout.</param>
     public async Task CloseAsync(double seconds = 5)
     {
         var handles = _handles;
@@ -119,10 +113,10 @@ internal sealed class ProducerNode : IDisposable
         _world.Record(Index, "withdraws", Life);
     }
 
-    /// <summary>Leaves, politely or not.</summary>
+    /// <summary>Shuts the node down gracefully, or crashes it.</summary>
     public async Task StopAsync(bool crash = false)
     {
-        // Whoever stops a node has found it running.
+        // Callers stop only running nodes.
         var node = Network!;
         Network = null;
         var handles = _handles;
@@ -143,14 +137,14 @@ internal sealed class ProducerNode : IDisposable
         _drops?.Dispose();
     }
 
-    /// <summary>Every sender must come to its end.</summary>
+    /// <summary>Checks that all senders finish.</summary>
     public async Task EndSendersAsync()
     {
         await _world.ExpectAsync(Task.WhenAll(_senders), DrainSeconds, "ST-8", $"the senders of p{Index} have ended");
         _senders.Clear();
     }
 
-    /// <summary>Every wait of a stream that has closed must come to its end.</summary>
+    /// <summary>Checks that all waits on the closed stream complete.</summary>
     private async Task EndAsync()
     {
         await EndSendersAsync();
@@ -176,10 +170,9 @@ internal sealed class ProducerNode : IDisposable
         }
     }
 
-    /// <summary>Judges its subscriptions.</summary>
     public SubscriptionWatch Subscriptions => field ??= new SubscriptionWatch(_world, this);
 
-    /// <summary>A datum was accepted by one of the handles: what no consumer was sent yet is bounded (ST-7).</summary>
+    /// <summary>Records an accepted message and checks that each consumer's backlog is bounded (ST-7).</summary>
     public void OnAccepted(in Datum datum)
     {
         _world.Record(Index, "sent", datum.Number);
@@ -202,7 +195,7 @@ internal sealed class ProducerNode : IDisposable
                     + $"the buffer size is {_world.Plan.BufferSize}");
             }
 
-            // How large those were that it missed is not known.
+            // The sizes of dropped messages are unknown, so the byte limit is checked only if there are none.
             long largest = (Unheard + 1) * (datum.Size - datum.Padding + _world.Plan.MaxPadding);
             if (channel.Dropped == 0 && bytes - channel.Bytes > (2 * _world.Plan.MaxBufferedBytes) + largest)
             {
@@ -214,8 +207,7 @@ internal sealed class ProducerNode : IDisposable
     }
 
     /// <summary>
-    /// A last datum on every topic over every handle, each when nothing else waits: every subscriber must get those it
-    /// wants.
+    /// Sends a final message per topic and handle, each with an empty backlog, so that every matching subscriber must receive it.
     /// </summary>
     public async Task SendLastAsync()
     {
@@ -231,9 +223,7 @@ internal sealed class ProducerNode : IDisposable
         }
     }
 
-    /// <summary>
-    /// Withdraws the stream right after datums were accepted: they are sent before consumers are told.
-    /// </summary>
+    /// <summary>Withdraws the stream right after a burst, and checks that the burst is still delivered.</summary>
     public async Task CloseBusilyAsync()
     {
         ConsumerNode[] connected = [.. _world.Consumers.Where(consumer => consumer.IsConnectedTo(this))];
@@ -248,15 +238,17 @@ internal sealed class ProducerNode : IDisposable
     private Task FlushAsync(Producer<Datum> handle) =>
         _world.ExpectAsync(handle.FlushAsync().AsTask(), DrainSeconds, "ST-8", $"p{Index} has flushed");
 
-    /// <summary>Whether a consumer is connected as this side sees it: an end that was lost on a cut way the other one notices late.</summary>
+    /// <summary>
+    /// Whether the producer considers a consumer connected. After a partition, one side may notice a close later than the other.
+    /// </summary>
     public bool IsConnectedTo(ConsumerNode consumer) => Offered?.Consumers.Any(c => c.IsConnected && c.ConsumerId == consumer.Id) == true;
 
-    /// <summary>Whether a consumer has received the last datum of every handle, of those it wants.</summary>
+    /// <summary>Whether a consumer has received the last matching message of every handle.</summary>
     public bool HasLast(ConsumerNode consumer) => Enumerable.Range(0, _world.Plan.Handles).All(handle =>
         _world.Ledger.LastOf(consumer.Index, consumer.Life, Index, Life, handle)
             == _world.Ledger.LastWantedOf(consumer.Index, Index, Life, handle));
 
-    /// <summary>At rest: both ends have counted the same, and what was skipped was counted.</summary>
+    /// <summary>Checks, once traffic has stopped, that both sides' counters agree and that skipped messages were counted as dropped.</summary>
     public void CheckCounts()
     {
         long missing = 0;
@@ -275,9 +267,7 @@ internal sealed class ProducerNode : IDisposable
         }
     }
 
-    /// <summary>
-    /// Without a lost connection somebody has received each datum, or the producer has said that it was for nobody.
-    /// </summary>
+    /// <summary>Checks that, if no connection was lost, each message was either received or reported as undelivered.</summary>
     private void CheckNothingIsLost()
     {
         var eachHasOneConnection = _world.Consumers.All(

@@ -2,18 +2,14 @@ using Mosaik.Streams;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>
-/// Looks at one producer again and again: while somebody waits to write and the producer is online, something has to
-/// move.
-/// </summary>
+/// <summary>Polls one producer to check that it makes progress while it is online and writes are pending.</summary>
 /// <remarks>
-/// <para>Those who keep a writer waiting and take nothing for the stall timeout are dropped or passed over. A consumer that
-/// takes something, of whichever producer, says so within a second to those that are not plain. How long
-/// a single write may wait has no such bound: a subscription holds up to two buffers, has room again below one, and each
-/// datum that it hands over starts the clock anew. So what is judged is every stretch of time in which nothing moves.</para>
-/// <para>A subscription that has brought its consumer everything it was given has no backlog, hence room: who waits for
-/// room only is served at once. With the slowest setting the pace, all of them must be so; otherwise one that wants
-/// everything, since who wants little does not set it.</para>
+/// <para>Consumers that block a writer and read nothing for the stall timeout are disconnected or skipped. A consumer that reads from any
+/// producer reports that within a second to all except plain (Rust-like) producers. The wait of a single write is unbounded: a subscription
+/// holds up to two buffers, accepts more only below one, and restarts the timeout with each message sent. The check therefore limits each
+/// period without progress.</para> <para>A subscription that has delivered everything has free capacity, so pending writes must complete
+/// immediately. With <c>SlowProducer</c> this requires all subscriptions to be idle. Otherwise one idle subscription without a filter is
+/// enough.</para>
 /// </remarks>
 internal sealed class ProgressWatch(StreamsWorld world, ProducerNode owner)
 {

@@ -4,10 +4,9 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>Sends through one handle in all the ways there are, until the handle closes or the world stops.</summary>
+/// <summary>Exercises every send API on one handle, until the handle closes or the simulation stops.</summary>
 internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Datum> producer, int life, int handle)
 {
-    /// <summary>The most writes it has under way.</summary>
     public const int MostAtOnce = 6;
 
     private static readonly TimeSpan CalmPause = TimeSpan.FromMilliseconds(300);
@@ -40,7 +39,7 @@ internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Da
     /// <summary>Writes a datum on one topic.</summary>
     public Task WriteOneAsync(int topic) => WriteAsync(Next() with { Topic = topic }, default);
 
-    /// <summary>Gives as much as is taken at once and will be sent within the time for draining.</summary>
+    /// <summary>Sends a burst that is small enough to be accepted immediately and delivered within the drain timeout.</summary>
     public void Farewell() => TryMany(Math.Min(MostAtOnce, world.Plan.BufferSize), small: true);
 
     private async Task WriteAsync(Datum datum, CancellationToken cancellationToken)
@@ -111,7 +110,7 @@ internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Da
         await Task.WhenAll(writes);
     }
 
-    /// <summary>A write that is withdrawn after a while, unless it was served before.</summary>
+    /// <summary>Starts a write and cancels it after a random delay.</summary>
     private async Task WriteAndCancelAsync()
     {
         using var cancel = new CancellationTokenSource();
@@ -124,7 +123,7 @@ internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Da
         }
         catch (OperationCanceledException)
         {
-            // Its number goes to the next datum: if this one arrived all the same, its attempt would tell.
+            // The next message reuses this number. If the canceled message arrived anyway, its Attempt field would reveal that.
         }
     }
 

@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>Makes the troubles of a plan happen. A node that has one trouble already is spared a second.</summary>
+/// <summary>Injects the faults of a plan. A fault is skipped if its node is busy with another.</summary>
 internal sealed class StreamsFaults(StreamsWorld world)
 {
     private const int MostBreaks = 8;
@@ -62,7 +62,7 @@ internal sealed class StreamsFaults(StreamsWorld world)
         }
     }
 
-    /// <summary>Breaks a connection again and again, each time that it is healthy.</summary>
+    /// <summary>Breaks a connection repeatedly, each time it has become healthy.</summary>
     private async Task BreakAsync(ProducerNode producer, ConsumerNode consumer)
     {
         for (var i = 0; i < MostBreaks; i++)

@@ -2,15 +2,13 @@
 namespace Mosaik.Simulation.Streams;
 
 /// <summary>
-/// What was accepted and what was received, and whether the one follows from the other (ST-1 to ST-4 and ST-6 of
-/// <see cref="StreamsWorldKind"/>).
+/// Records accepted and received messages and checks them against each other (ST-1 to ST-4 and ST-6 of <see cref="StreamsWorldKind"/>).
 /// </summary>
 /// <remarks>
-/// A handle numbers what it has accepted. A consumer must see the numbers of a handle rise, each with the attempt that
-/// was accepted under it. A number that is missing is a gap; gaps are allowed only where the connection was lost, or
-/// where lagging consumers miss datums. Which connection brought a datum is known by time: what was accepted after the
-/// consumer's latest connection was made can only have come over that one, and then everything that was accepted since
-/// must have come before it.
+/// Each handle numbers its accepted messages. A consumer must see increasing numbers, each with the attempt that was accepted. Gaps are
+/// allowed only after a lost connection, or if the policy skips messages for lagging consumers. Timestamps identify the connection: a
+/// message accepted after the latest connect can only have arrived on that connection, so all earlier messages accepted since that connect
+/// must precede it.
 /// </remarks>
 internal sealed class StreamsLedger(StreamsWorld world)
 {
@@ -21,7 +19,6 @@ internal sealed class StreamsLedger(StreamsWorld world)
     /// <summary>Datums received in the run.</summary>
     public long Received { get; private set; }
 
-    /// <summary>A handle has accepted a datum.</summary>
     public void OnAccepted(in Datum datum)
     {
         var log = Log(datum.Producer, datum.Life, datum.Handle);
@@ -36,15 +33,13 @@ internal sealed class StreamsLedger(StreamsWorld world)
     /// <summary>How many datums a handle has accepted.</summary>
     public int AcceptedOf(int producer, int life, int handle) => Log(producer, life, handle).Count;
 
-    /// <summary>A producer says that a datum was for nobody.</summary>
+    /// <summary>Records a message that the producer reported as having no recipient.</summary>
     public void OnUndelivered(in Datum datum) =>
         _undelivered.Add((datum.Producer, datum.Life, datum.Handle, datum.Number, datum.Attempt));
 
-    /// <summary>How many datums of a handle were for nobody.</summary>
     public int UndeliveredOf(int producer, int life, int handle) =>
         _undelivered.Count(datum => (datum.Producer, datum.Life, datum.Handle) == (producer, life, handle));
 
-    /// <summary>A consumer was made.</summary>
     public void OnConsumerOpened(int consumer, int life)
     {
         for (var producer = 0; producer < world.Plan.Producers; producer++)
@@ -59,7 +54,7 @@ internal sealed class StreamsLedger(StreamsWorld world)
         pair.Connections++;
     }
 
-    /// <summary>A consumer was given a datum.</summary>
+    /// <summary>Records and checks a message that a consumer has read.</summary>
     public void OnReceived(int consumer, int life, in Datum datum)
     {
         Received++;
@@ -100,9 +95,7 @@ internal sealed class StreamsLedger(StreamsWorld world)
         world.Merged(datum.Producer, datum.Life).OnReceived(consumer, life, datum, world);
     }
 
-    /// <summary>
-    /// The last number a consumer has received of a handle in a producer's present life; −1 for none.
-    /// </summary>
+    /// <summary>The last number that a consumer received from a handle in the given producer generation; −1 for none.</summary>
     public int LastOf(int consumer, int life, int producer, int producerLife, int handle)
     {
         var pair = _pairs[(consumer, life, producer)];
@@ -113,7 +106,7 @@ internal sealed class StreamsLedger(StreamsWorld world)
     public int LastWantedOf(int consumer, int producer, int producerLife, int handle) =>
         Log(producer, producerLife, handle).FindLastIndex(accepted => world.Wants(consumer, accepted.Topic));
 
-    /// <summary>Datums received by a consumer of a producer, and how many connections they came over.</summary>
+    /// <summary>The numbers of received messages, connections and missed messages for a consumer and a producer.</summary>
     public (long Received, int Connections, long Missing) CountsOf(int consumer, int life, int producer)
     {
         var pair = _pairs[(consumer, life, producer)];

@@ -3,17 +3,17 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>What goes wrong once, and for how long.</summary>
-/// <param name="At">When it begins.</param>
-/// <param name="Kind">What it is.</param>
-/// <param name="Producer">Whom it meets: a producer.</param>
-/// <param name="Consumer">Whom it meets: a consumer.</param>
-/// <param name="Duration">How long it lasts: the cut, the pause, the time until the node is back.</param>
+/// <summary>One planned fault.</summary>
+/// <param name="At">The start time.</param>
+/// <param name="Kind">The kind of fault.</param>
+/// <param name="Producer">The index of the affected producer.</param>
+/// <param name="Consumer">The index of the affected consumer.</param>
+/// <param name="Duration">The length of the partition, pause or downtime.</param>
 internal sealed record StreamFault(TimeSpan At, FaultKind Kind, int Producer, int Consumer, TimeSpan Duration);
 
 /// <summary>
-/// Everything that is decided before a run, drawn from the stream <c>plan</c> of its seed. Swarm testing: each kind of
-/// fault and each knob is on or off per seed, so that seeds differ in kinds and not only in luck.
+/// The configuration and faults of one run, drawn from the seed's random stream <c>plan</c>. Swarm testing: each kind of fault and each
+/// option is enabled per seed, so seeds differ in the kinds of faults as well as in their timing.
 /// </summary>
 internal sealed class StreamsPlan
 {
@@ -29,7 +29,6 @@ internal sealed class StreamsPlan
         FaultKind.SlowReader, FaultKind.ConnectionLost, FaultKind.Revocation, FaultKind.ConsumerReopened,
     ];
 
-    /// <summary>All topics.</summary>
     private const int Everything = (1 << Datum.Topics) - 1;
 
     private readonly SimulationRandom _random;
@@ -42,7 +41,7 @@ internal sealed class StreamsPlan
         Handles = Chance(0.6) ? 1 : 2;
         IsGentle = Chance(0.3);
         Policy = IsGentle && Chance(0.6) ? LagPolicy.Skip : (LagPolicy)Below(3);
-        var isDeep = Chance(0.15); // backlogs fill, however large they may be
+        var isDeep = Chance(0.15); // selects settings that fill even the largest backlog
         IsFat = !isDeep && Chance(0.3);
         BufferSize = isDeep ? 100 : Pick(1, 2, 4, 8, 32, 100);
         MaxBufferedBytes = Chance(0.2) ? Pick(600, 20_000, 200_000) : 64L * 1024 * 1024;
@@ -79,7 +78,7 @@ internal sealed class StreamsPlan
 
     public int Consumers { get; }
 
-    /// <summary>Handles of each producer, each with a sender of its own.</summary>
+    /// <summary>The number of handles per producer. Each has its own sender.</summary>
     public int Handles { get; }
 
     public LagPolicy Policy { get; }
@@ -116,18 +115,18 @@ internal sealed class StreamsPlan
     /// <summary>Whether producers accept only consumers with a ticket that has not expired.</summary>
     public bool RequiresTicket { get; }
 
-    /// <summary>Whether producers accept only some.</summary>
+    /// <summary>Whether producers restrict access.</summary>
     public bool HasRule => RequiresTag || RequiresTicket;
 
     public bool HasFastBackoff { get; }
 
-    /// <summary>Which consumers have what producers ask for.</summary>
+    /// <summary>Per consumer: whether it has the required tag or ticket.</summary>
     public IReadOnlyList<bool> IsEligible { get; }
 
-    /// <summary>How many consumers each producer has when all is well.</summary>
+    /// <summary>The number of consumers that each producer has when there are no faults.</summary>
     public int Places { get; }
 
-    /// <summary>A producer is online with so many consumers.</summary>
+    /// <summary>The number of consumers that a producer needs to be online.</summary>
     public int MinimumOnline { get; }
 
     /// <summary>Whether some consumers want only some topics.</summary>
@@ -137,25 +136,25 @@ internal sealed class StreamsPlan
     public IReadOnlyList<int> Wanted { get; }
 
     /// <summary>
-    /// Whether only consumers are told of producers: a producer gets to know a consumer by refusing it as unknown
-    /// (401), upon which the consumer synchronises its catalog.
+    /// Whether only consumers are given the producers' entries. A producer then rejects a consumer as unknown (401), and the consumer
+    /// responds with a catalog sync.
     /// </summary>
     public bool IsOneSided { get; }
 
     /// <summary>Whether streams are withdrawn while datums still wait to be sent.</summary>
     public bool EndsBusily { get; }
 
-    /// <summary>Which consumers take their time before the quiet phase.</summary>
+    /// <summary>Per consumer: whether it reads slowly before the quiet phase.</summary>
     public IReadOnlyList<bool> IsSlow { get; }
 
     public IReadOnlyList<StreamFault> Faults { get; }
 
-    /// <summary>Whether nothing happens that must cost a connection.</summary>
+    /// <summary>Whether none of the faults necessarily breaks a connection.</summary>
     public bool IsHarmless => Faults.All(static fault => fault.Kind is FaultKind.SlowReader or FaultKind.LatencyTail);
 
     /// <summary>
-    /// Whether all that can happen to a connection is that it breaks or is not allowed any more: messages are not lost,
-    /// nodes stay, and latencies are short, so that it is known how long it takes to connect again.
+    /// Whether connections can only be broken or revoked. Without packet loss, crashes or high latency, the time to reconnect is
+    /// predictable.
     /// </summary>
     public bool IsGentle { get; }
 

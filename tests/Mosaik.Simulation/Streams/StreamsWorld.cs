@@ -4,18 +4,15 @@ using Mosaik.Streams;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>
-/// One run: producers and consumers as whole nodes, what goes wrong with them, and what must be true all the same.
-/// </summary>
+/// <summary>One run of producer and consumer nodes under injected faults.</summary>
 /// <remarks>
-/// The public API is used as an application uses it; nothing inside is looked at. After the last fault everything
-/// heals, readers are quick and senders are calm: then every eligible pair must be connected again (ST-9), every wait
-/// must end (ST-8), a last datum of every handle must reach every subscriber (ST-3), and after the end nothing may be
-/// left (RE-1).
+/// The simulation uses only the public API. After the last fault, the network heals, readers are fast and senders slow down. Then every
+/// eligible pair must reconnect (ST-9), every wait must complete (ST-8), a final message of every handle must reach every subscriber
+/// (ST-3), and shutdown must leak nothing (RE-1).
 /// </remarks>
 internal sealed class StreamsWorld : NodeWorld
 {
-    /// <summary>Less than the 0.5 s for draining, more than any round trip.</summary>
+    /// <summary>Shorter than the drain timeout of 0.5 s, but longer than any round trip.</summary>
     private const double IdleCloseSeconds = 0.45;
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250);
@@ -41,7 +38,7 @@ internal sealed class StreamsWorld : NodeWorld
 
     public StreamsPlan Plan { get; }
 
-    /// <summary>Whether some producers are plain: their consumers read ahead, and leave out by themselves what they do not want.</summary>
+    /// <summary>Whether some producers are plain (Rust-like). Their consumers read ahead and filter locally.</summary>
     public bool IsMixed { get; }
 
     public StreamsLedger Ledger { get; }
@@ -54,7 +51,7 @@ internal sealed class StreamsWorld : NodeWorld
 
     public IReadOnlyList<ConsumerNode> Consumers { get; }
 
-    /// <summary>Whether consumers leave out what their criteria do not match, because some producers send it all the same.</summary>
+    /// <summary>Whether consumers filter locally, because some producers ignore criteria.</summary>
     public bool IsChosenByConsumers => IsMixed && Plan.HasCriteria;
 
     /// <summary>Whether a connected consumer may miss datums.</summary>
@@ -73,7 +70,6 @@ internal sealed class StreamsWorld : NodeWorld
             : Criteria.Default.WhereEqual<int>(nameof(Datum.Topic), topics);
     }
 
-    /// <summary>Who is at the other end of a producer's channel.</summary>
     public ConsumerNode ConsumerOf(ChannelInfo channel) =>
         Consumers.First(consumer => consumer.Id == channel.ConsumerId);
 
@@ -84,7 +80,7 @@ internal sealed class StreamsWorld : NodeWorld
         return merged;
     }
 
-    /// <summary>Whether a producer behaves as one of Rust.</summary>
+    /// <summary>Whether a producer emulates a Rust node.</summary>
     public bool IsPlain(int producer) => IsMixed && producer % 2 == 0;
 
     public Task<Network> StartNodeAsync(
@@ -159,7 +155,7 @@ internal sealed class StreamsWorld : NodeWorld
         }
     }
 
-    /// <summary>Everybody gets to know everybody's current entry, again and again; what fails is tried again.</summary>
+    /// <summary>Periodically exchanges peer entries between all consumers and producers.</summary>
     private async Task MeetAsync()
     {
         while (!IsStopping)
@@ -185,7 +181,7 @@ internal sealed class StreamsWorld : NodeWorld
         }
         catch (Exception e) when (e is MosaikException or TimeoutException or OperationCanceledException)
         {
-            // Cut off, crashed, leaving: the next round tries again.
+            // The peer is partitioned, crashed or leaving. The next round retries.
         }
     }
 
@@ -197,8 +193,8 @@ internal sealed class StreamsWorld : NodeWorld
             () => Producers.All(p => Consumers.All(c => !c.IsConnectedTo(p) || !p.IsConnectedTo(c) || p.HasLast(c))), 10, "ST-3",
             "the last datum of every handle has reached every connected consumer");
 
-        // A terminal refusal ends the channel, and those of later attempts are visible only once they are connected. A
-        // producer that is full refuses for that reason first, which is not terminal.
+        // A terminal rejection closes the channel, and later attempts are listed only once connected. A full producer rejects for capacity
+        // first, which is not terminal.
         await UntilAsync(
             () => Plan.MaxConsumers < int.MaxValue || Consumers.All(c => IsEligible(c.Index) || c.Subscriptions == 0),
             30, "ST-5", "nobody goes on who is not accepted");
@@ -209,7 +205,7 @@ internal sealed class StreamsWorld : NodeWorld
         await ExpectAsync(meeting, 20, "ST-8", "the last sync has ended");
         foreach (var producer in Producers)
         {
-            // Every other one says goodbye to its stream first: nothing waits, so a round trip is enough.
+            // Every second producer closes its stream first. With an empty backlog, that takes one round trip.
             if (producer.Index % 2 == 0 && Plan.EndsBusily)
                 await producer.CloseBusilyAsync();
             else if (producer.Index % 2 == 0)

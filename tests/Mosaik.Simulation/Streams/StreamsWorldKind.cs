@@ -1,17 +1,16 @@
 namespace Mosaik.Simulation.Streams;
 
 /// <summary>
-/// The world <c>streams</c>: whole nodes in virtual time on the in-memory transport. In <c>streams/plain</c> every second producer,
-/// from the first one on, behaves as one of Rust: it evaluates no criteria and does not say that it keeps datums.
+/// The <c>streams</c> simulation: complete nodes in virtual time on the in-memory transport. In <c>streams/plain</c>, producers with an
+/// even index emulate Rust: they ignore criteria and do not advertise that they retain messages.
 /// </summary>
 /// <remarks>
-/// <para>ST-1: what a consumer receives of a handle comes in the order in which it was accepted. ST-2: nothing comes twice,
-/// over reconnects too. ST-3: what was accepted while a consumer was connected has arrived, or is counted as dropped, or was
-/// under way when the connection broke. ST-4: nothing comes that was accepted before the subscription.</para>
-/// <para>ST-5: nothing comes to a consumer that the rules refuse, a second after they changed at the latest. ST-6: a send
-/// completes only online and with room, in line; a cancelled one reaches nobody. ST-7: backlogs and queues keep their bounds.
-/// ST-8: no wait goes on whose condition holds. ST-9: pairs that may connect are connected again within the largest delay of
-/// the backoff and 10 s after the last fault. RE-1: at the end no task, timer, connection or buffer is left.</para>
+/// <para>ST-1: a consumer receives a handle's messages in the order in which they were accepted. ST-2: there are no duplicates, even across
+/// reconnects. ST-3: a message accepted while a consumer was connected is delivered, counted as dropped, or was in flight when the
+/// connection broke. ST-4: no message from before the subscription is delivered.</para> <para>ST-5: unauthorized consumers receive nothing,
+/// and revocation takes at most a second. ST-6: sends complete in order, and only if the producer is online and has capacity; a canceled
+/// send is not delivered. ST-7: backlogs and queues are bounded. ST-8: a wait completes once its condition holds. ST-9: eligible pairs
+/// reconnect within the maximum backoff plus 10 s of the last fault. RE-1: no task, timer, connection or buffer leaks.</para>
 /// </remarks>
 internal sealed class StreamsWorldKind(bool isMixed = false) : IWorld
 {

@@ -5,25 +5,23 @@ using Mosaik.Streams;
 namespace Mosaik.Simulation.Streams;
 
 /// <summary>
-/// Looks at the subscriptions of one producer again and again: who may have one, how many there are, why they end, and
-/// that none outlives the process that it was made with.
+/// Polls the subscriptions of one producer to check their authorization, number and close reasons, and that none outlives the producer's
+/// process.
 /// </summary>
 internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
 {
-    /// <summary>After revocation nothing later than one second (ST-5), looked at four times per second.</summary>
+    /// <summary>Revocation must take effect within one second (ST-5), plus one polling interval.</summary>
     private static readonly TimeSpan RevocationLimit = TimeSpan.FromSeconds(1.3);
 
-    /// <summary>A new process is connected with at once, however busy the consumer is.</summary>
+    /// <summary>Even a busy consumer must reconnect to a restarted producer immediately.</summary>
     private static readonly TimeSpan RestartLimit = TimeSpan.FromSeconds(3);
 
-    /// <summary>
-    /// The longest delay of the capacity schedule within its first minute, and a handshake.
-    /// </summary>
+    /// <summary>The longest retry delay in the first minute after a rejection for capacity, plus a handshake.</summary>
     private static readonly TimeSpan RefillLimit = TimeSpan.FromSeconds(1.875 + 1);
 
     /// <summary>
-    /// A consumer whose entry has changed asks again within a quarter of a second, and five seconds later if the
-    /// producer did not have that entry yet, each ± 20 %.
+    /// A consumer whose entry has changed retries within 0.25 s, and again after 5 s if the producer did not have that entry yet (each ±
+    /// 20%).
     /// </summary>
     private static readonly TimeSpan TriggerLimit = TimeSpan.FromSeconds(0.25 + 6 + 1);
 
@@ -33,7 +31,7 @@ internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
     private readonly Dictionary<ConsumerNode, TimeSpan> _waitingSince = [];
     private readonly Dictionary<ConsumerNode, TimeSpan> _welcomeSince = [];
 
-    /// <summary>A channel that may end before the next look.</summary>
+    /// <summary>Tracks a channel, which may close before the next poll.</summary>
     public void Note(ChannelInfo channel) => _channels.TryAdd(channel, world.Now - (channel.Uptime ?? TimeSpan.Zero));
 
     /// <summary>Called a few times per second.</summary>
@@ -89,7 +87,7 @@ internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
                     "ST-7", $"p{owner.Index} has ended {channel} as too slow, where those who lag miss datums instead");
             }
 
-            // Two datums wait for who lags, however large they are, and a third finds no room.
+            // A backlog always holds two messages of any size, so only a third can overflow it.
             if (channel.CloseReason == CloseCode.TooSlow && channel.Datums + channel.Dropped < 3 && !MayHaveStalled(channel, since))
                 world.Fail("ST-7", $"p{owner.Index} has ended {channel} as too slow after {channel.Datums + channel.Dropped} datums");
             if (channel.State == ChannelState.Terminated)
@@ -97,20 +95,23 @@ internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
         }
     }
 
-    /// <summary>Who wants everything ends a wait of the senders by coming, so a stall of it begins later.</summary>
+    /// <summary>
+    /// Whether a stall timeout could explain the close. A new unfiltered consumer unblocks the senders, so it cannot stall before it has
+    /// been connected for the timeout.
+    /// </summary>
     private bool MayHaveStalled(ChannelInfo channel, TimeSpan since) => world.Plan.StallTimeout != Timeout.InfiniteTimeSpan
         && (!channel.Criteria.MatchesAll || world.Plan.Policy != LagPolicy.Disconnect || world.Now - since > world.Plan.StallTimeout * 0.9);
 
     /// <summary>
-    /// Whether a consumer is not subscribed and has noticed. Only where it is known what keeps it from it: a refusal,
-    /// or a healthy connection that broke.
+    /// Whether both sides consider a consumer unsubscribed. Applies only to plans in which the cause must be a rejection or the loss of a
+    /// healthy connection.
     /// </summary>
     private bool IsOut(ConsumerNode consumer, IReadOnlyList<ChannelInfo> channels) =>
         world.Plan is { IsGentle: true, Policy: LagPolicy.Skip }
         && consumer.Knows(owner) && !consumer.IsConnectedTo(owner)
         && !channels.Any(channel => channel.ConsumerId == consumer.Id);
 
-    /// <summary>What the producer's catalog says of a peer; null if nothing.</summary>
+    /// <summary>Whether a peer is authorized according to the producer's catalog; null if the peer is unknown.</summary>
     private bool? IsWelcome(Network node, PeerId id) =>
         node.Discovery.Catalog.GetKnown(id) is { } peer ? world.Welcome.IsShownBy(peer.Entry, world.Plan) : null;
 

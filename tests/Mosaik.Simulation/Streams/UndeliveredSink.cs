@@ -2,7 +2,7 @@ using System.Threading.Channels;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>Where a producer puts datums that were for nobody.</summary>
+/// <summary>Records in the ledger the messages that had no recipient.</summary>
 internal sealed class UndeliveredSink(StreamsLedger ledger) : ChannelWriter<Datum>
 {
     public override bool TryWrite(Datum item)

@@ -4,10 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Simulation.Streams;
 
-/// <summary>What producers may ask of consumers: a tag, or a ticket that says until when it holds.</summary>
+/// <summary>Issues and validates the credentials that producers may require: a tag, or a ticket with an expiration time.</summary>
 internal sealed class Welcome(TimeProvider time) : ITicketValidator
 {
-    /// <summary>The tag of those who are accepted where a tag is asked for.</summary>
+    /// <summary>The tag that authorizes a consumer.</summary>
     public static readonly Tag Tag = "welcome";
 
     private static readonly TicketClass Pass = "pass";
@@ -16,11 +16,10 @@ internal sealed class Welcome(TimeProvider time) : ITicketValidator
 
     public UniqueId Signature => UniqueId.Hash("pass"u8);
 
-    /// <summary>A ticket that holds for a while, or for ever.</summary>
+    /// <summary>Issues a ticket that is valid for <paramref name="duration"/>, or indefinitely if that is null.</summary>
     public Ticket Issue(TimeSpan? duration) =>
         IssueUntil(duration is { } left ? time.GetUtcNow() + left : DateTimeOffset.MaxValue);
 
-    /// <summary>A ticket that holds until a certain time.</summary>
     public static Ticket IssueUntil(DateTimeOffset end)
     {
         var data = new byte[sizeof(long)];
@@ -28,7 +27,7 @@ internal sealed class Welcome(TimeProvider time) : ITicketValidator
         return new Ticket(Pass, data);
     }
 
-    /// <summary>Whether an entry shows what a plan asks for, now.</summary>
+    /// <summary>Whether a peer entry currently has the credentials that the plan requires.</summary>
     public bool IsShownBy(PeerEntry entry, StreamsPlan plan) =>
         (!plan.RequiresTag || entry.Tags.Contains(Tag))
         && (!plan.RequiresTicket || entry.Tickets.Values.Any(ticket => TryValidate(ticket.Data.Span, entry, out _)));

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>When the own entry is announced, and whom gossip joins.</summary>
+/// <summary>Tests when the local entry is announced and which peers gossip joins.</summary>
 public sealed class AnnounceCoreTests
 {
     private const long Epoch = 1_760_000_000_000;
@@ -25,7 +25,7 @@ public sealed class AnnounceCoreTests
 
     private void At(long nowMs) => _nowMs = nowMs;
 
-    /// <summary>What is to be done since the last call, as text.</summary>
+    /// <summary>Returns the effects since the last call, as a string.</summary>
     private string Take()
     {
         _core.HandleTimeout(Now, () => [.. _catalog]);
@@ -153,7 +153,7 @@ public sealed class AnnounceCoreTests
         At(500);
         _core.OnNeighborUp(Id(2), false, Now);
         Assert.Equal("announce, observe 1", Take());
-        _core.OnNeighborUp(Id(2), false, Now); // told again
+        _core.OnNeighborUp(Id(2), false, Now); // duplicate notification
         Assert.Equal("", Take());
     }
 
@@ -181,7 +181,7 @@ public sealed class AnnounceCoreTests
         At(_nowMs + 500);
         _core.OnNeighborDown(Id(1), Now);
         At(_nowMs + 499);
-        Assert.Equal("", Take()); // gossip asks whom it has in reserve
+        Assert.Equal("", Take()); // gossip first tries its passive view
         At(_nowMs + 1);
         Assert.Equal("join 18", Take());
         Assert.InRange(_core.NextDue!.Value.TotalMilliseconds - _nowMs, 1600, 2400);
@@ -219,7 +219,7 @@ public sealed class AnnounceCoreTests
         for (var i = 10; i < 1000; i++)
             _core.OnObserved(Id(i), Now);
         At(_nowMs + 500);
-        Assert.Equal("join 2", Take()); // the others have their chance in the next round
+        Assert.Equal("join 2", Take()); // the rest wait for the next round
         At((long)Math.Ceiling(_core.NextDue!.Value.TotalMilliseconds));
         Take();
         Assert.InRange(_core.NextDue!.Value.TotalMilliseconds - _nowMs, 3200, 4800);
@@ -253,7 +253,7 @@ public sealed class AnnounceCoreTests
         _core.OnNeighborDown(Id(5), Now);
         At(1499);
         _core.OnObserved(Id(7), Now);
-        Assert.Equal("", Take()); // gossip asks whom it has in reserve
+        Assert.Equal("", Take()); // gossip first tries its passive view
         At(1500);
         Assert.Equal("join 2", Take());
     }
@@ -263,9 +263,9 @@ public sealed class AnnounceCoreTests
     {
         Online();
         _core.OnReached(Id(1001), Now);
-        Assert.Equal("", Take()); // nothing was wrong
+        Assert.Equal("", Take()); // the peer was never unreachable
         _core.OnUnreachable(Id(1001));
-        _core.OnUnreachable(Id(5)); // no bootstrap peer
+        _core.OnUnreachable(Id(5)); // not a bootstrap peer
         _core.OnReached(Id(1001), Now);
         _core.OnReached(Id(5), Now);
         Assert.Equal("join 1", Take());
@@ -289,7 +289,7 @@ public sealed class AnnounceCoreTests
         Assert.Equal([Id(1002)], _withdrawn);
         Assert.Null(_core.NextDue);
         _core.OnReached(Id(1002), Now);
-        Assert.Equal("join 1", Take()); // it may be in another part of the network
+        Assert.Equal("join 1", Take()); // it may be on the other side of a partition
     }
 
     [Fact]
@@ -321,16 +321,16 @@ public sealed class AnnounceCoreTests
 
     [Theory]
     [InlineData(0, 3000, 3, true)]
-    [InlineData(1900, 3000, 3, true)] // clocks differ
-    [InlineData(2100, 3000, 3, false)] // it came later, and found an entry that was there
-    [InlineData(0, 1900, 3, false)] // the announcement may be on its way
-    [InlineData(0, 3000, 4, false)] // of the larger part; the others will be told
+    [InlineData(1900, 3000, 3, true)] // within the clock skew
+    [InlineData(2100, 3000, 3, false)] // the peer started later and found the existing entry
+    [InlineData(0, 1900, 3, false)] // the announcement may still be in flight
+    [InlineData(0, 3000, 4, false)] // this node is on the larger side
     public void Where_parts_of_the_network_meet_the_smaller_one_is_announced_anew(int started, int at, int peers, bool isAnnounced)
     {
         Online(); // announces at 0
         At(at);
         _core.OnDiscovered(Epoch + started, peers, Now);
-        _core.OnDiscovered(Epoch + at, peers, Now); // a newcomer counts for nothing
+        _core.OnDiscovered(Epoch + at, peers, Now); // a newly started peer is ignored
         Assert.Equal(isAnnounced ? "restamp" : "", Take());
         _core.OnDiscovered(Epoch + at, peers, Now);
         Assert.Equal("", Take()); // once

@@ -8,7 +8,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>One node in a topic that the test plays.</summary>
+/// <summary>Tests one node's announcements against a fake gossip topic.</summary>
 public sealed class AnnouncerTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
@@ -137,7 +137,7 @@ public sealed class AnnouncerTests
         Assert.False((await events.NextAsync<DiscoveryEvent.PeerUpdated>(Second)).ContentChanged);
         gossip.Receive(Announce(TestEntries.Make(1, start, start + 2, world.Id, tags: ["x"])), Hop);
         Assert.True((await events.NextAsync<DiscoveryEvent.PeerUpdated>(Second)).ContentChanged);
-        // The same version, an older one, another network: nothing.
+        // The same version, an older version and another network's entry are all ignored.
         gossip.Receive(Announce(TestEntries.Make(1, start, start + 2, world.Id, tags: ["y"])), Hop);
         gossip.Receive(Announce(TestEntries.Make(1, start, start, world.Id)), Hop);
         gossip.Receive(Announce(TestEntries.Make(2, start, start, "other")), Hop);
@@ -203,7 +203,7 @@ public sealed class AnnouncerTests
         var verifier = node.Discovery.Driver.Verification.Verifier;
         long now = world.NowMs, before = verifier.Requested;
         var content = Announce(TestEntries.Make(1, now, now, world.Id));
-        // Wrong signatures of made-up peers: cheap to make, dear to check.
+        // Invalid signatures are cheap to produce but expensive to verify.
         for (var i = 0; i < 25_000; i++)
         {
             byte[] made = [.. content];
@@ -227,7 +227,7 @@ public sealed class AnnouncerTests
         gossip.Receive(Announce(TestEntries.Make(1, start, start, world.Id)), Hop);
         await events.NextAsync<DiscoveryEvent.PeerDiscovered>(Second);
         var now = world.Scheduler.TimeProvider.GetUtcNow();
-        // In one burst: the entry before the departure must not come after it.
+        // Within one burst, an entry must not be reordered after the departure that follows it.
         gossip.Receive(Announce(TestEntries.Make(1, start, start + 1, world.Id)), Hop);
         gossip.Receive(Announcement.Encode(Departure.Sign(TestEntries.Key(1), new PeerVersion(start, start + 2), now)), Hop);
         gossip.Receive(Announce(TestEntries.Make(1, start, start + 3, world.Id)), Hop);
@@ -235,10 +235,10 @@ public sealed class AnnouncerTests
         await events.NextAsync<DiscoveryEvent.PeerDeparted>(Second);
         Assert.True(await events.IsQuietAsync(Second));
         Assert.Equal(0, node.Discovery.Catalog.PeersCount);
-        // A new run is welcome.
+        // A new run is accepted.
         gossip.Receive(Announce(TestEntries.Make(1, start + 1, start + 1, world.Id)), Hop);
         await events.NextAsync<DiscoveryEvent.PeerDiscovered>(Second);
-        // A departure of the old run does not touch it, nor does one with a wrong time, nor one of ourselves.
+        // These departures are ignored: one of the old run, one with a bad timestamp, and one of the local node.
         gossip.Receive(Announcement.Encode(Departure.Sign(TestEntries.Key(1), new PeerVersion(start, start + 9), now)), Hop);
         gossip.Receive(
             Announcement.Encode(Departure.Sign(TestEntries.Key(1), new PeerVersion(start + 1, start + 2), now.AddSeconds(-52))), Hop);

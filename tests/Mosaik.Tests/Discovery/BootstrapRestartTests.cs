@@ -6,8 +6,8 @@ using Mosaik.Testing;
 namespace Mosaik.Tests.Discovery;
 
 /// <summary>
-/// The node that everybody was told of is killed and started anew with the same key: it knows nobody and has nobody to dial.
-/// Real QUIC on datagrams in memory, under virtual time.
+/// The only bootstrap node crashes and restarts with the same key, an empty catalog and no peers to dial. Uses real QUIC over in-memory
+/// datagrams, in virtual time.
 /// </summary>
 public sealed class BootstrapRestartTests
 {
@@ -38,7 +38,7 @@ public sealed class BootstrapRestartTests
             for (var i = 0; i < Others; i++)
                 others.Add(await StartAsync(datagrams.AddHost(), options));
             await world.UntilAsync(() => IsWhole(first), 10 * Second, "complete catalogs");
-            // Long ago, so that nothing is under way any more.
+            // Wait until the startup traffic has finished.
             await world.DelayAsync((60 + (seed * 1.3)) * Second);
 
             host.Crash();
@@ -46,7 +46,8 @@ public sealed class BootstrapRestartTests
             await world.DelayAsync(downSeconds * Second);
             var again = await StartAsync(host, Defaults, key);
             var from = world.Scheduler.Now;
-            // Who is connected says something within 5 s; who has tried in vain waits about as long as it was down, 60 s at most.
+            // Connected peers send a packet within 5 s. Peers whose dials failed back off for about the length of the downtime, at most 60
+            // s.
             var limit = Math.Min(Math.Max(6, downSeconds), 75) * Second;
             await world.UntilAsync(() => IsWhole(again), limit, "all know all, and the new run");
             TestContext.Current.TestOutputHelper?.WriteLine($"down for {downSeconds} s: whole after {world.Scheduler.Now - from}");

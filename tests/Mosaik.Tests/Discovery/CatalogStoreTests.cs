@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>The catalog as its owner works on it.</summary>
+/// <summary>Tests the mutable store behind the catalog.</summary>
 public sealed class CatalogStoreTests
 {
     private const long Now = 1_760_000_000_000;
@@ -137,7 +137,7 @@ public sealed class CatalogStoreTests
         Assert.Null(store.State.GetSigned(Id(1), Now + 300_001));
         store.Purge(Now + 300_001);
         Assert.False(store.Contains(Id(1)));
-        // Others may still bring it, for two hours. What its owner says since is newer, and so is a process after it.
+        // Peers may gossip the expired entry for two more hours. It is rejected, but later versions and later runs are accepted.
         Assert.Equal(UpsertResult.Departed, store.Upsert(entry, Now + 300_002));
         Assert.Equal(UpsertResult.New, store.Upsert(TestEntries.Make(1, ahead, ahead + 1), Now + 300_002));
         store.Purge(Now + 600_003);
@@ -157,7 +157,7 @@ public sealed class CatalogStoreTests
         Assert.Equal(UpsertResult.Updated, store.Upsert(TestEntries.Make(1, Now, Now + 67_500), Now + 67_500));
         Assert.Empty(store.TakeOverdue(Now + 67_500 + 74_000));
         Assert.Equal([Id(1)], store.TakeOverdue(Now + 67_500 + 74_250).Select(static e => e.Id));
-        Assert.Empty(store.TakeOverdue(Now + 67_500 + 80_000)); // told once
+        Assert.Empty(store.TakeOverdue(Now + 67_500 + 80_000)); // reported only once
     }
 
     [Fact]
@@ -165,7 +165,7 @@ public sealed class CatalogStoreTests
     {
         const long ahead = Now + 7_200_000;
         var store = Store();
-        store.Upsert(TestEntries.Make(1, ahead + 1, Now), Now); // its clock was put right
+        store.Upsert(TestEntries.Make(1, ahead + 1, Now), Now); // its clock was corrected
         Assert.Equal(DepartureDecision.Removed, store.Depart(Id(1), new PeerVersion(ahead + 1, Now + 10), Now + 10, Now + 20));
         Assert.Equal(UpsertResult.Departed, store.Upsert(TestEntries.Make(1, ahead + 1, Now + 30), Now + 30));
         Assert.Equal(UpsertResult.Departed, store.Upsert(TestEntries.Make(1, Now - 5, Now + 9), Now + 30));
@@ -180,12 +180,12 @@ public sealed class CatalogStoreTests
     public void When_the_wall_clock_is_set_what_it_measured_moves_along(long by)
     {
         var store = Store();
-        store.Upsert(TestEntries.Make(1, Now + by, Now + by), Now); // right, and this node is wrong
+        store.Upsert(TestEntries.Make(1, Now + by, Now + by), Now); // the peer's clock is correct and the local clock is wrong
         store.Insert(TestEntries.MakeUnsigned(2, Now, Now), Now);
         store.Depart(Id(3), new PeerVersion(Now, Now), Now, Now);
         store.OnClockJump(by, Now + by);
         store.Publish();
-        Assert.Equal(by > 0, store.State.GetSigned(Id(1), Now + by + 290_000) is not null); // else it was stale at once
+        Assert.Equal(by > 0, store.State.GetSigned(Id(1), Now + by + 290_000) is not null); // otherwise it was stale on arrival
         Assert.NotNull(store.State.GetUnsigned(Id(2), Now + by + 290_000));
         Assert.Null(store.State.GetUnsigned(Id(2), Now + by + 300_001));
         Assert.True(store.State.Tombstones[Id(3)].IsAlive(Now + by + 290_000));
@@ -213,7 +213,7 @@ public sealed class CatalogStoreTests
         Assert.Equal(UpsertResult.Departed, store.Upsert(old, Now + 6));
         Assert.Equal(UpsertResult.Departed, store.Upsert(TestEntries.Make(1, Now, Now + 7), Now + 7));
         Assert.Equal(1, store.SignedDepartures);
-        // A newer run is accepted and clears the memory.
+        // A newer run is accepted and clears the tombstone.
         Assert.Equal(UpsertResult.New, store.Upsert(TestEntries.Make(1, Now + 8, Now + 8), Now + 8));
         store.Publish();
         Assert.Empty(store.State.Tombstones);
@@ -315,7 +315,7 @@ public sealed class CatalogStoreTests
             store.Upsert(TestEntries.Make(i, Now, Now), Now);
         store.SampleRtt(Id(1), TimeSpan.FromMilliseconds(100)); // the limit itself passes
         store.SampleRtt(Id(2), TimeSpan.FromMilliseconds(101));
-        store.SampleRtt(Id(9), TimeSpan.FromMilliseconds(1)); // a stranger
+        store.SampleRtt(Id(9), TimeSpan.FromMilliseconds(1)); // an unknown peer
         store.Publish();
         var state = store.State;
         Assert.Equal(2, state.PeersCountAt(Now));

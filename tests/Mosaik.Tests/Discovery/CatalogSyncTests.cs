@@ -69,7 +69,7 @@ public sealed class CatalogSyncTests
                 await Assert.ThrowsAsync<DiscoveryException>(async () => await a.SyncWithAsync(b.Local.Address));
             Assert.Equal(DiscoveryError.DifferentNetwork, e.Error);
             Assert.Equal((NetworkId)"a", e.LocalNetwork);
-            Assert.Equal(default(NetworkId), e.RemoteNetwork); // closed with 101 before it said its network
+            Assert.Equal(default(NetworkId), e.RemoteNetwork); // the peer closed with 101 without revealing its network id
             Assert.False(e.IsTransient);
             Assert.Equal(0, a.Discovery.Catalog.Count - 1);
             Assert.Equal(0, b.Discovery.Catalog.Count - 1);
@@ -160,7 +160,7 @@ public sealed class CatalogSyncTests
         using var patience = new CancellationTokenSource();
         world.Run(async () =>
         {
-            // The snapshots are merged, and the sync ends before the loop hears that nobody waits for it.
+            // Cancel right after the merge, so that the sync completes before the loop sees the cancellation.
             var hook = new SyncedHook(() => world.Scheduler.Start(() =>
             {
                 patience.Cancel();
@@ -342,7 +342,7 @@ public sealed class CatalogSyncTests
         });
     }
 
-    /// <summary>Says when snapshots were merged for the first time.</summary>
+    /// <summary>Invokes a callback after the first snapshot merge.</summary>
     private sealed class SyncedHook(Action synced) : ILoggerFactory, ILogger
     {
         private Action? _synced = synced;

@@ -5,7 +5,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Nodes whose clocks are wrong, or are set.</summary>
+/// <summary>Tests nodes whose clocks are skewed or jump.</summary>
 public sealed class ClockTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
@@ -21,7 +21,7 @@ public sealed class ClockTests
         return (right, board, clock);
     }
 
-    /// <summary>Each knows what the other says now.</summary>
+    /// <summary>Whether b knows a, and a has b's entry with the tag <paramref name="latest"/>.</summary>
     private static bool KnowEachOther(Network a, Network b, Tag latest) =>
         b.Discovery.Catalog.Get(a.Local.Id) is not null && a.Discovery.Catalog.Get(b.Local.Id)?.Tags.Contains(latest) == true;
 

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>A node knows which wrong setting keeps it from its peers, for as long as the setting is wrong.</summary>
+/// <summary>A node reports the misconfiguration that keeps it from reaching its peers, until it is corrected.</summary>
 public sealed class ContactFaultTests : IDisposable
 {
     private const string Right = "the key of this network", Wrong = "another key, by mistake";

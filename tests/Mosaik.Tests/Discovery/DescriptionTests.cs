@@ -3,7 +3,7 @@ using Mosaik.Discovery.Protocol.Entries;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Texts that nodes tell of themselves.</summary>
+/// <summary>Tests the descriptions that nodes publish in their peer entries.</summary>
 public sealed class DescriptionTests : IDisposable
 {
     private readonly DiscoveryWorld _world = new();

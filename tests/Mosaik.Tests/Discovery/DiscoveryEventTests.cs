@@ -79,7 +79,7 @@ public sealed class DiscoveryEventTests
             var entry = TestEntries.MakeUnsigned(1, 1, 1, world.Id);
             Assert.True(await node.Discovery.InsertAsync(entry));
             Assert.Null((await events.NextAsync<DiscoveryEvent.PeerDiscovered>(Second)).Signed);
-            Assert.True(await node.Discovery.InsertAsync(entry)); // a refresh says nothing
+            Assert.True(await node.Discovery.InsertAsync(entry)); // a refresh raises no event
             Assert.True(await node.Discovery.FeedAsync(TestEntries.Make(1, world.NowMs, world.NowMs, world.Id)));
             var updated = await events.NextAsync<DiscoveryEvent.PeerUpdated>(Second);
             Assert.NotNull(updated.Signed);
@@ -192,7 +192,7 @@ public sealed class DiscoveryEventTests
             node.Local.Fail("the socket", cause);
             Assert.Same(cause, (await Assert.ThrowsAsync<NetworkClosedException>(FollowAsync)).InnerException);
             Assert.Same(cause, (await Assert.ThrowsAsync<NetworkClosedException>(() => watching)).InnerException);
-            Assert.Equal((1, 1), (seen, catalogs)); // what had happened before comes first
+            Assert.Equal((1, 1), (seen, catalogs)); // earlier items are delivered before the failure
             await Assert.ThrowsAsync<NetworkClosedException>(WatchAsync); // a loop that begins later
 
             async Task FollowAsync()

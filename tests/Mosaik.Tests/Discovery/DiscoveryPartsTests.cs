@@ -68,11 +68,11 @@ public sealed class DiscoveryPartsTests
         Assert.Equal(new IdentityDecision(null, true, false), second.OnProbeFinished(new DuplicateNode("a", WasFirst: true), found, Second(0)));
         Assert.Equal(Second(5), second.NextProbe);
         Assert.True(second.TryBeginProbe(null, Second(5)));
-        Assert.Equal(default, second.OnProbeFinished(new DuplicateNode("a", WasFirst: true), found, Second(5))); // said already
+        Assert.Equal(default, second.OnProbeFinished(new DuplicateNode("a", WasFirst: true), found, Second(5))); // already reported
         Assert.True(second.TryBeginProbe(null, Second(60)));
         Assert.True(second.OnProbeFinished(new DuplicateNode("a", WasFirst: true), found, Second(60)).Report);
 
-        // The first one is gone: its entry was the newer one until now.
+        // The first process has stopped. The second must now supersede its entry.
         Assert.True(second.TryBeginProbe(null, Second(65)));
         Assert.Equal(new IdentityDecision(new PeerVersion(Now + 101, Now + 102), false, true), second.OnProbeFinished(null, found, Second(65)));
         Assert.Null(second.DuplicateNode);
@@ -104,11 +104,11 @@ public sealed class DiscoveryPartsTests
                 taken++;
             return taken;
         }
-        Assert.InRange(Take(loud, TimeSpan.Zero), 9_999, 10_001); // half of it, while there is plenty
-        Assert.InRange(Take(quiet, TimeSpan.Zero), 4_999, 5_001); // its quarter is there
-        Assert.InRange(Take(loud, TimeSpan.FromSeconds(1)), 499, 501); // a quarter of a second's
+        Assert.InRange(Take(loud, TimeSpan.Zero), 9_999, 10_001); // up to half of the budget, before it becomes scarce
+        Assert.InRange(Take(quiet, TimeSpan.Zero), 4_999, 5_001); // a quarter is still available
+        Assert.InRange(Take(loud, TimeSpan.FromSeconds(1)), 499, 501); // a quarter of one second's refill
         Assert.InRange(Take(quiet, TimeSpan.FromSeconds(1)), 499, 501);
-        budget.Reserve(20_000, TimeSpan.FromSeconds(1)); // a sync takes all: gossip is dropped
+        budget.Reserve(20_000, TimeSpan.FromSeconds(1)); // a sync exhausts the budget, so gossip is dropped
         Assert.Equal(0, Take(quiet, TimeSpan.FromSeconds(2)));
     }
 
@@ -126,7 +126,7 @@ public sealed class DiscoveryPartsTests
         Assert.True(Pass(1, 60, out suppressed));
         Assert.Equal(2, suppressed);
         Assert.True(Pass(3, 60, out _));
-        Assert.True(Pass(4, 60, out _)); // no room: the table starts over
+        Assert.True(Pass(4, 60, out _)); // the table is full and is cleared
         Assert.True(Pass(1, 60, out suppressed));
         Assert.Equal(0, suppressed);
     }

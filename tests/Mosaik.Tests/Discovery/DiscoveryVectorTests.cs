@@ -12,7 +12,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Walks all of <c>discovery.json</c>.</summary>
+/// <summary>Checks all test vectors in <c>discovery.json</c>.</summary>
 public sealed class DiscoveryVectorTests
 {
     private static readonly VectorFile File = VectorFile.Load("discovery.json");
@@ -40,7 +40,7 @@ public sealed class DiscoveryVectorTests
             var entry = TestEntries.FromInputs(v.Inputs);
             AssertBytes(v, v.Expected, entry.Bytes.Span);
             Assert.Equal(v.Json.GetProperty("length").GetInt32(), entry.Bytes.Length);
-            // Back: every field reads as it was put in.
+            // Every field must round-trip.
             var signed = entry.Sign(SecretKey.FromSeed(v.Bytes("seed")));
             Assert.True(SignedPeerEntry.TryDecode(signed.Bytes.Span, out var decoded), v.Name);
             Assert.Equal(entry, decoded.Entry);
@@ -135,7 +135,7 @@ public sealed class DiscoveryVectorTests
         foreach (var v in File.Of("ticket-encoding"))
         {
             var ticket = new Ticket(v.Text("class"), v.Bytes("data"));
-            // A ticket stands in an entry behind its key.
+            // In an encoded entry, a ticket follows its map key.
             var entry = TestEntries.MakeUnsigned(1, 1, 1).AddTicket(default, ticket);
             AssertBytes(v, v.Expected, entry.Bytes.Span[(entry.Layout.TicketsStart + UniqueId.Length)..]);
         }
@@ -233,7 +233,7 @@ public sealed class DiscoveryVectorTests
             var network = v.Inputs.GetProperty("sameNetwork").GetBoolean() ? TestEntries.Network : "other-app";
 
             var store = new CatalogStore(TestEntries.Network, TestEntries.Key(0).PeerId, options);
-            // What is known was stored when it was not stale yet.
+            // Store the known entry at a time when it was still fresh.
             if (known is { } k2)
                 Assert.Equal(UpsertResult.New, store.Upsert(TestEntries.Make(1, k2.Start, k2.Update), k2.Update));
             if (v.Inputs.GetProperty("tombstoneStart") is { ValueKind: JsonValueKind.String } tombstone)
@@ -243,7 +243,7 @@ public sealed class DiscoveryVectorTests
             }
             var result = store.Upsert(TestEntries.Make(1, incoming.Start, incoming.Update, network), now);
             Assert.True(v.ExpectedResult.GetString() == result.ToString(), $"{v}: {result}");
-            // The plain check that comes before verification says the same, or leaves it to the signature.
+            // The precheck gives the same rejection, or null if the signature must be verified.
             var precheck = UpsertRules.Precheck(
                 network == TestEntries.Network,
                 false,
@@ -334,7 +334,7 @@ public sealed class DiscoveryVectorTests
         Assert.True(Departure.TryRead(ref reader, out var decoded) && reader.IsAtEnd, v.Name);
         Assert.Equal(departure, decoded);
         Assert.True(decoded!.Verify(SignatureVerifier.Shared), v.Name);
-        // What we write ourselves has 3 digits of fraction or none.
+        // Locally written timestamps have 3 fractional digits or none.
         if (v.Text("timestamp").Length <= 24)
         {
             var own = Departure.Sign(key, Version(v), DateTimeOffset.FromUnixTimeMilliseconds(v.Int64("timestampMs")));

@@ -6,7 +6,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Whole nodes on the in-memory transport under virtual time, in one thread: a world of one seed.</summary>
+/// <summary>Runs complete nodes on the in-memory transport, in virtual time on one thread. The seed determines the run.</summary>
 internal sealed class DiscoveryWorld : IDisposable
 {
     public static readonly DateTimeOffset Epoch = new(2025, 10, 9, 8, 53, 20, TimeSpan.Zero);
@@ -30,7 +30,7 @@ internal sealed class DiscoveryWorld : IDisposable
 
     public InMemoryTransportNetwork Transports => _transports;
 
-    /// <summary>Connections that are open; the transport counts their ends.</summary>
+    /// <summary>The number of open connections. The transport counts each side separately.</summary>
     public int OpenConnections => (_transports.OpenConnections + 1) / 2;
 
     public long NowMs => Scheduler.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
@@ -43,7 +43,7 @@ internal sealed class DiscoveryWorld : IDisposable
         Func<NetworkOptions, NetworkOptions>? configure = null, Func<Network, IGossip?>? gossip = null,
         Func<Network, ISubsystem>? more = null)
     {
-        var n = ++_started; // not their number: several may be starting
+        var n = ++_started; // not _nodes.Count, because several nodes may be starting
         var options = new NetworkOptions
         {
             SecretKey = key ?? SecretKey.Random(_random.Stream($"keys/{n}")),
@@ -73,7 +73,7 @@ internal sealed class DiscoveryWorld : IDisposable
         RttProbe = RttProbe.Never,
     };
 
-    /// <summary>For every ordered pair a sync, all at once, each within 5 s; an error of the sync itself does not matter.</summary>
+    /// <summary>Syncs all ordered pairs concurrently, with a timeout of 5 s. A <see cref="DiscoveryException"/> is ignored.</summary>
     public async Task DiscoverAllAsync(params Network[] nodes)
     {
         Task[] syncs =
@@ -86,7 +86,7 @@ internal sealed class DiscoveryWorld : IDisposable
         await Task.WhenAll(syncs);
     }
 
-    /// <summary>Waits for some time of the world.</summary>
+    /// <summary>Waits in virtual time.</summary>
     public async Task DelayAsync(TimeSpan duration) => await Task.Delay(duration, Scheduler.TimeProvider);
 
     /// <summary>Waits until a condition holds, looking every 10 ms of virtual time.</summary>
@@ -123,7 +123,7 @@ internal sealed class DiscoveryWorld : IDisposable
     }
 }
 
-/// <summary>Reads events one by one, each with a limit.</summary>
+/// <summary>Reads discovery events one at a time, with a timeout.</summary>
 internal sealed class EventReader(DiscoveryWorld world, Network node, DiscoveryEventOptions? options = null)
 {
     private readonly IAsyncEnumerator<DiscoveryEvent> _events =

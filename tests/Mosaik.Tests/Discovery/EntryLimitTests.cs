@@ -6,7 +6,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>An entry that others would refuse is refused by its own node, at the call.</summary>
+/// <summary>A change that would make the local entry too large for peers to accept throws at the call.</summary>
 public sealed class EntryLimitTests : IDisposable
 {
     private readonly DiscoveryWorld _world = new();

@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Gossip without a network: the test says what happens in the topic, and sees what is sent to it.</summary>
+/// <summary>A gossip fake that lets a test raise topic events and inspect broadcasts and joins.</summary>
 internal sealed class FakeGossip(DiscoveryWorld world) : IGossip
 {
     private readonly SortedSet<PeerId> _neighbors = [];
@@ -15,7 +15,7 @@ internal sealed class FakeGossip(DiscoveryWorld world) : IGossip
     /// <summary>What was broadcast, oldest first.</summary>
     public List<byte[]> Broadcasts { get; } = [];
 
-    /// <summary>When each of them was.</summary>
+    /// <summary>The time of each broadcast.</summary>
     public List<TimeSpan> BroadcastAt { get; } = [];
 
     public List<(TimeSpan At, PeerId[] Peers)> Joins { get; } = [];
@@ -74,7 +74,7 @@ internal sealed class FakeGossip(DiscoveryWorld world) : IGossip
         Post(new GossipEvent.NeighborDown(peer));
     }
 
-    /// <summary>The neighbors change and nobody is told but that something was lost.</summary>
+    /// <summary>Replaces the neighbors and raises only a Lagged event.</summary>
     public void Lag(params PeerId[] neighbors)
     {
         _neighbors.Clear();

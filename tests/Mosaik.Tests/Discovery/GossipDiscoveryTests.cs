@@ -14,7 +14,7 @@ public sealed class GossipDiscoveryTests
     private static DiscoveryOptions BootstrapTo(Network node, DiscoveryOptions? options = null) =>
         (options ?? Defaults) with { BootstrapPeers = [node.Local.Address] };
 
-    /// <summary>A network of which each node but the first knows the first; complete when this returns.</summary>
+    /// <summary>Starts nodes that bootstrap from the first one, and waits until their catalogs converge.</summary>
     private static async Task<Network[]> StartNetworkAsync(DiscoveryWorld world, int count, DiscoveryOptions? options = null)
     {
         var nodes = new List<Network> { await world.StartAsync(options ?? Defaults) };
@@ -47,7 +47,7 @@ public sealed class GossipDiscoveryTests
         Network[] a = [await world.StartAsync(Defaults, "a"), await world.StartAsync(Defaults, "a")];
         Network[] b = [await world.StartAsync(Defaults, "b"), await world.StartAsync(Defaults, "b"), await world.StartAsync(Defaults, "b")];
         await world.DiscoverAllAsync([.. a, .. b]);
-        await world.DelayAsync(30 * Second); // also when gossip had its time
+        await world.DelayAsync(30 * Second); // give gossip time to run
         Scenarios.AssertIsolated(a);
         Scenarios.AssertIsolated(b);
     });
@@ -78,7 +78,7 @@ public sealed class GossipDiscoveryTests
             Assert.Equal(nodes.Where((_, n) => n != i).Select(n => n.Local.Id).Order(), found.Order());
         }
         var gone = nodes[1].Local.Id;
-        await world.DelayAsync(Second); // in virtual time gossip has had no moment to join yet
+        await world.DelayAsync(Second); // let gossip join first
         await nodes[1].DisposeAsync();
         Assert.Equal(gone, (await events[0].NextAsync<DiscoveryEvent.PeerDeparted>(15 * Second)).PeerId);
         Assert.Equal(gone, (await events[2].NextAsync<DiscoveryEvent.PeerDeparted>(15 * Second)).PeerId);
@@ -138,7 +138,7 @@ public sealed class GossipDiscoveryTests
     {
         var nodes = await StartNetworkAsync(world, 4);
         EventReader events = new(world, nodes[0], new DiscoveryEventOptions { IncludeKeepAlives = false });
-        // The last one hears nothing while another one leaves.
+        // Node 3 is partitioned while node 2 leaves.
         var deaf = AddressOf(nodes[3]);
         world.Transports.Links.Partition([deaf], [.. nodes.Take(3).Select(AddressOf)]);
         var gone = nodes[2].Local.Id;
@@ -191,7 +191,7 @@ public sealed class GossipDiscoveryTests
         var updates = 0;
         _ = CountAsync();
         await world.DelayAsync(600 * Second);
-        // Two keep-alives per 15 s in ten minutes, and a handful for the overtaking.
+        // Two keep-alives per 15 s for ten minutes, plus a few superseding entries.
         Assert.InRange(updates, 1, 130);
 
         async Task CountAsync()

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Peers that are named by their host, whose name comes late or moves.</summary>
+/// <summary>Tests peers configured by a host name that resolves late or changes its address.</summary>
 public sealed class HostNameSearchTests : IDisposable
 {
     private const int Port = 7001;

@@ -11,7 +11,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>What strangers may send.</summary>
+/// <summary>Tests malformed and malicious input from unknown peers.</summary>
 public sealed class HostilePeerTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
@@ -20,7 +20,7 @@ public sealed class HostilePeerTests
 
     private static SecretKey StrangerKey => SecretKey.FromText("stranger");
 
-    /// <summary>An entry of a made-up peer that is fresh in the world.</summary>
+    /// <summary>Creates a signed entry dated at the current virtual time.</summary>
     private static SignedPeerEntry Fresh(DiscoveryWorld world, SecretKey key, NetworkId? network = null) =>
         PeerEntry.Create(network ?? world.Id, key.PeerId, PeerVersion.First(world.NowMs)).Sign(key);
 
@@ -64,7 +64,7 @@ public sealed class HostilePeerTests
             Assert.Equal(
                 [.. new[] { StrangerKey.PeerId, TestEntries.Key(1).PeerId }.Order()],
                 node.Discovery.Catalog.SignedPeers.Select(e => e.Id));
-            // Taken before merging: only the responder itself.
+            // The response is built before the merge, so it lists only the responder.
             Assert.Equal(node.Local.Id, Assert.Single(Decode(answer)).Id);
         });
     }
@@ -213,7 +213,7 @@ public sealed class HostilePeerTests
             await b.SyncWithAsync(a.Local.Address);
             Assert.True(await a.Discovery.InsertAsync(TestEntries.MakeUnsigned(1, 1, 1, world.Id)));
             Assert.InRange((world.Scheduler.Now - start).TotalMilliseconds, 0, 100);
-            // 64 pings are served at once: ours waits until the deadline of the silent ones has passed.
+            // At most 64 pings are served concurrently, so wait until the silent peers have timed out.
             await world.DelayAsync(6 * Second);
             Assert.NotNull((await b.Discovery.PingAsync(a.Local.Address)).Entry);
         });

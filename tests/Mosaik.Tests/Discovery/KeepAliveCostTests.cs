@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>A keep-alive costs nothing that grows with the number of peers.</summary>
+/// <summary>The cost of a keep-alive is nearly independent of the number of peers.</summary>
 public sealed class KeepAliveCostTests
 {
     private const long Now = 1_760_000_000_000;
@@ -56,7 +56,9 @@ public sealed class KeepAliveCostTests
         return (GC.GetAllocatedBytesForCurrentThread() - before) / rounds;
     }
 
-    /// <summary>What the core is given is verified; this makes thousands of peers without as many signatures.</summary>
+    /// <summary>
+    /// Creates an entry with a copied signature. The core does not verify entries, so this saves thousands of signing operations.
+    /// </summary>
     private static SignedPeerEntry Unverified(int peer, long update, SignedPeerEntry template)
     {
         var id = PeerId.FromRawUnchecked(UniqueId.FromInt32(peer + 1).AsSpan());

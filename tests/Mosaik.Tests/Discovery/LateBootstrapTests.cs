@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>A configured peer that comes late is looked for by everybody, and need not be told everything by everybody.</summary>
+/// <summary>When a bootstrap peer starts late, every node retries it, but only a few need to sync their catalog with it.</summary>
 public sealed class LateBootstrapTests
 {
     private const long Epoch = 1_760_000_000_000;
@@ -74,10 +74,10 @@ public sealed class LateBootstrapTests
             (var core, var sync) = Begin(seed);
             Assert.False(core.IsDeferred(sync.SyncId));
             core.OnNeighborUp(Entries[0].Id, Later);
-            var asked = core.RequestSync(Entries[1].Id)!.Value; // there is room
+            var asked = core.RequestSync(Entries[1].Id)!.Value; // a sync slot is free
             Assert.False(core.IsDeferred(asked.SyncId));
             core.OnLocalEntryPublished(new PeerVersion(Epoch, Epoch + 1), isOversized: true, Later);
-            Assert.False(core.IsDeferred(sync.SyncId)); // gossip does not tell of us
+            Assert.False(core.IsDeferred(sync.SyncId)); // an oversized entry is not gossiped
         }
     }
 

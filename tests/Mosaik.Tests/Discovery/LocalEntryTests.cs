@@ -107,10 +107,10 @@ public sealed class LocalEntryTests
         var local = Make("a");
         var foreign = new PeerVersion(Now + 5000, Now + 90_000);
         var signed = local.Supersede(foreign, Now + 10);
-        Assert.Equal(new PeerVersion(Now + 5001, Now + 10), signed.Version); // the time of now, which others can accept
+        Assert.Equal(new PeerVersion(Now + 5001, Now + 10), signed.Version); // the update time is current, so peers accept it
         Assert.Equal(signed.Version, local.HighWater);
         Assert.Single(signed.Entry.Tags);
-        Assert.Same(signed, local.Supersede(foreign, Now + 10)); // already behind us
+        Assert.Same(signed, local.Supersede(foreign, Now + 10)); // already superseded
         Assert.Equal(new PeerVersion(Now + 5001, Now + 12), local.Restamp(Now + 11).Version);
     }
 

@@ -8,7 +8,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Whole nodes that are told nothing but the name of their network, on a local network in memory.</summary>
+/// <summary>Tests mDNS discovery on an in-memory LAN, with nodes that know only their network's name.</summary>
 public sealed class LocalNetworkSearchTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);

@@ -8,7 +8,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Peers that went without a word are looked for, and found when they are back.</summary>
+/// <summary>Nodes keep reconnecting to peers that vanished without a departure notice, and find them when they return.</summary>
 public sealed class MissingPeersTests
 {
     private const long Now = 1_760_000_000_000;
@@ -31,7 +31,7 @@ public sealed class MissingPeersTests
         Assert.False(TryAdd(missing, 1, 1, out _));
         Assert.False(missing.TryMarkReturned(id, new PeerVersion(Now, Now), isDirect: true, At(100)));
         Assert.False(missing.TryMarkReturned(TestEntries.Key(2).PeerId, new PeerVersion(Now, Now + 1), isDirect: true, At(100)));
-        Assert.False(missing.TryMarkReturned(id, new PeerVersion(Now, Now + 1), isDirect: false, At(4.9))); // from before it was missed
+        Assert.False(missing.TryMarkReturned(id, new PeerVersion(Now, Now + 1), isDirect: false, At(4.9))); // may have been sent before the peer went missing
         Assert.True(missing.TryMarkReturned(id, new PeerVersion(Now, Now + 1), isDirect: false, At(5)));
         Assert.False(missing.Contains(id));
         TryAdd(missing, 1, 10, out _);
@@ -89,7 +89,7 @@ public sealed class MissingPeersTests
     [Fact]
     public void Who_starts_anew_and_knows_nobody_is_found() => Run(4, async world =>
     {
-        // Nobody is told of b, which is told of nobody once it has been killed.
+        // b is no node's bootstrap peer, and it restarts without bootstrap peers.
         var a = await world.StartAsync(Defaults);
         var c = await world.StartAsync(Defaults with { BootstrapPeers = [a.Local.Address] });
         IPEndPoint at = new(new IPAddress([10, 3, 0, 1]), 4433);
@@ -136,7 +136,7 @@ public sealed class MissingPeersTests
         var at = Time(0);
         core.GoOnline(at);
         core.Offer([TestEntries.Make(1, Now, Now)], EntrySource.Gossip, at);
-        core.HandleTimeout(at = Time(1)); // announcements had their time
+        core.HandleTimeout(at = Time(1)); // the wait for announcements has passed
         core.OnSyncFinished(Assert.Single(core.Effects.Syncs), SyncOutcome.Succeeded, at);
         core.Effects.Clear();
         core.OnConnectionLost(key.PeerId, Time(10));

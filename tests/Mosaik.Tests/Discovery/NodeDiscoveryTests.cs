@@ -107,7 +107,7 @@ public sealed class NodeDiscoveryTests
             Assert.True(first.Entry.Version.IsNewerThan(stored.Version));
             Assert.InRange(first.Rtt!.Value.TotalMilliseconds, 1, 20);
             Assert.Equal(stored, b.Discovery.Me);
-            Assert.Equal(1, a.Discovery.Catalog.Count); // feeds nothing
+            Assert.Equal(1, a.Discovery.Catalog.Count); // a ping does not update the catalog
             await world.DelayAsync(Milliseconds(60));
             var second = await a.Discovery.PingAsync(b.Local.Address);
             Assert.True(second.Entry.Version.IsNewerThan(first.Entry.Version));
@@ -271,7 +271,7 @@ public sealed class NodeDiscoveryTests
             var second = await world.StartAsync(key: key, clock: world.Scheduler.CreateClock(1, -5 * Second));
             second.Discovery.AddTags("new");
             Assert.True(old.IsNewerThan(second.Discovery.Me.Version));
-            await second.SyncWithAsync(witness.Local.Address); // learns of its former self
+            await second.SyncWithAsync(witness.Local.Address); // receives the entry of its previous run
             await world.UntilAsync(() => second.Discovery.Me.Version.IsNewerThan(old), 3 * Second, "overtaking");
             await second.SyncWithAsync(witness.Local.Address);
             Assert.Equal([(Tag)"new"], witness.Discovery.Catalog.Get(key.PeerId)!.Tags);
@@ -294,7 +294,7 @@ public sealed class NodeDiscoveryTests
                     await twin.SyncWithAsync(witness.Local.Address);
                 await world.DelayAsync(5 * Second);
             }
-            // 300 s: at most three starts were moved by each, whatever they saw of each other.
+            // In these 300 s, each process has advanced its start time at most three times.
             Assert.All(twins, t => Assert.InRange(t.Discovery.Me.Version.Start, world.NowMs - 400_000, world.NowMs));
             Assert.Equal(1, witness.Discovery.Catalog.PeersCount);
         });

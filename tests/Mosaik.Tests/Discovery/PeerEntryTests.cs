@@ -223,7 +223,7 @@ public sealed class PeerEntryTests
         var faults = new Dictionary<EntryFault, int>();
         foreach (var mutated in Mutator.Mutate(bytes, 120_000, seed: 11))
         {
-            // The signature is replaced by a cheap failure: what is tested is everything before it.
+            // Signature verification is skipped for speed. This tests the parsing that precedes it.
             var fault = ParsedPeerEntry.TryRead(mutated, out var parsed)
                 ? Judge(parsed)
                 : EntryFault.Malformed;
@@ -239,7 +239,7 @@ public sealed class PeerEntryTests
             var reader = new PostcardReader(parsed.Bytes.Span[..parsed.Layout.Length], PostcardForm.Canonical);
             if (!PeerEntryLayout.TryRead(ref reader, out var canonical) || !reader.TryReadEnd())
                 return EntryFault.NotCanonical;
-            // What is canonical is what encoding its fields again gives: no other implementation sees other bytes.
+            // Re-encoding a canonical entry must give the same bytes, so that all implementations agree.
             Assert.Equal(parsed.Layout, canonical);
             var entry = new PeerEntry(parsed.Bytes[..parsed.Layout.Length], canonical);
             var again = PeerEntry.Create(entry.NetworkId, entry.Address, entry.Version)

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>docs/protocol/discovery.md#with-rust-nodes</summary>
+/// <summary>Tests the pings to Rust peers after an address change (docs/protocol/discovery.md#with-rust-nodes).</summary>
 public sealed class PlainPeerPingsTests
 {
     private readonly RustPeerPings _pings = new();

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>A peer that speaks whatever bytes a test wants, over the same transport as the nodes.</summary>
+/// <summary>A scripted peer that sends raw bytes over the nodes' transport.</summary>
 internal sealed class RawPeer
 {
     private readonly ITransport _transport;
@@ -35,7 +35,7 @@ internal sealed class RawPeer
     public async Task<ITransportConnection> ConnectAsync(Network node, string alpn) =>
         await _transport.ConnectAsync(node.Local.Id, node.Local.Address.Addresses, alpn);
 
-    /// <summary>Connects, sends bytes as they are, and tells how the connection ended.</summary>
+    /// <summary>Connects, sends raw bytes, and returns how the connection closed.</summary>
     public async Task<TransportCloseInfo> SendAsync(Network node, string alpn, byte[] bytes)
     {
         var connection = await ConnectAsync(node, alpn);
@@ -93,7 +93,7 @@ internal sealed class RawPeer
     }
 }
 
-/// <summary>Accepts every connection and says nothing.</summary>
+/// <summary>A peer that accepts every connection and never responds.</summary>
 internal sealed class SilentPeer : IDisposable
 {
     private readonly RawPeer _peer;

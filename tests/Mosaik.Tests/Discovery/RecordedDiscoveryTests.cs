@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>What two nodes of Rust mosaik 0.3.18 said to each other (<c>live/discovery.json</c>) reads here as they meant it.</summary>
+/// <summary>Decodes traffic recorded between two nodes of Rust mosaik 0.3.18 (<c>live/discovery.json</c>).</summary>
 public sealed class RecordedDiscoveryTests
 {
     private static readonly JsonElement Recorded = Load();

@@ -8,8 +8,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Tests.Discovery;
 
 /// <summary>
-/// Faults of Rust's discovery that must not come back here and have no better place; the others stand beside what they
-/// fix, under the same kind of name.
+/// Regression tests for defects of Rust's discovery. More <c>Fix_N</c> tests are in the test classes of the affected components.
 /// </summary>
 public sealed class RequiredFixesTests
 {

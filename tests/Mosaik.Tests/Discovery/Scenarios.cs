@@ -3,12 +3,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Cases that are played with several kinds of nodes.</summary>
+/// <summary>Scenarios shared by the simulated and the UDP discovery tests.</summary>
 internal static class Scenarios
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
-    /// <summary>Two nodes that do not know each other: one is told of the other, and syncs.</summary>
+    /// <summary>Inserts n0's unsigned entry at n1, syncs, and checks both catalogs.</summary>
     public static async Task SyncByHandAsync(Network n0, Network n1)
     {
         n0.Discovery.AddTags("tag1");
@@ -45,8 +45,8 @@ internal static class Scenarios
     }
 
     /// <summary>
-    /// Two nodes get to know each other; the quick one purges the slow one, whose keep-alives come seldom, and is left with
-    /// nobody. Six seconds later the next keep-alive is due.
+    /// Connects two nodes and waits until the node with the short lifetime (quick) purges the node with rare keep-alives (slow). The slow
+    /// node's next keep-alive is due six seconds later.
     /// </summary>
     public static async Task<(Network Quick, Network Slow, EventReader Events)> PurgeSlowAsync(
         DiscoveryWorld world, DiscoveryOptions options)
@@ -62,12 +62,12 @@ internal static class Scenarios
         await world.DelayAsync(4 * Second);
         Assert.Equal(0, quick.Discovery.Catalog.PeersCount);
         Assert.Equal(1, slow.Discovery.Catalog.PeersCount);
-        // The next one: no update in between for a version that did not change, and no refresh of a young entry.
+        // The departure must be the next event: an unchanged version raises no update, and a recent entry is not refreshed.
         Assert.Equal(slow.Local.Id, (await events.NextAsync<DiscoveryEvent.PeerDeparted>(Second)).PeerId);
         return (quick, slow, events);
     }
 
-    /// <summary>The quick one discovers the slow one.</summary>
+    /// <summary>Asserts that <paramref name="quick"/> discovers <paramref name="slow"/>.</summary>
     public static async Task AssertFoundAsync(Network quick, Network slow, EventReader events, TimeSpan limit)
     {
         var discovered = await events.NextAsync<DiscoveryEvent.PeerDiscovered>(limit);

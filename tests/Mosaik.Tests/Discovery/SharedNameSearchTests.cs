@@ -9,7 +9,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Replicas that all have the same settings: one name, a key, and how many they are.</summary>
+/// <summary>Tests replicas with identical configuration: a DNS name, a network key and a replica count.</summary>
 public sealed class SharedNameSearchTests : IDisposable
 {
     private const int Port = 7001;

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>When to sync with whom.</summary>
+/// <summary>Tests the scheduling of catalog syncs.</summary>
 public sealed class SyncTableTests
 {
     private static readonly TimeSpan Persist = TimeSpan.FromSeconds(300);
@@ -12,7 +12,7 @@ public sealed class SyncTableTests
 
     public SyncTableTests()
     {
-        // The first newcomer was long ago: those of the tests are not waited for.
+        // Observe a peer far in the past, so that the initial delay for learned peers does not affect the tests.
         Observe(-1, SyncReason.Learned, -100);
         _table.Forget(Id(-1));
         Assert.Empty(Due(-100));
@@ -67,7 +67,7 @@ public sealed class SyncTableTests
         foreach (var start in Due(0))
             Finish(start, SyncOutcome.Succeeded, 1);
         Assert.Empty(Due(30.9));
-        Assert.Empty(Due(31.1)); // it is there
+        Assert.Empty(Due(31.1)); // the peer is in the catalog
         Assert.Empty(Due(60, fresh: false));
         Assert.Equal(Id(1), Assert.Single(Due(61.2, fresh: false)).Peer);
     }
@@ -131,7 +131,7 @@ public sealed class SyncTableTests
             var due = _table.NextDue(TimeSpan.FromSeconds(now))!.Value.TotalSeconds - now;
             Assert.InRange(due, mean * 0.8, mean * 1.2);
             Assert.Empty(Due(now + due - 0.001));
-            now += due + 0.000001; // not before it for want of digits
+            now += due + 0.000001; // guards against rounding down
         }
         var last = Assert.Single(Due(now));
         Finish(last, SyncOutcome.Failed, now);
@@ -202,7 +202,7 @@ public sealed class SyncTableTests
         var again = Assert.Single(Due(10));
         Assert.Equal(Id(1), again.Peer);
         Lose(1, 10);
-        Assert.Empty(Due(10)); // it is under way
+        Assert.Empty(Due(10)); // a sync is already running
         Finish(again, SyncOutcome.Succeeded, 10);
 
         Lose(1, 11);
@@ -211,7 +211,7 @@ public sealed class SyncTableTests
         again = Assert.Single(Due(15));
         Finish(again, SyncOutcome.Failed, 15);
         Lose(1, 15.5);
-        Assert.Empty(Due(15.5)); // it has its backoff
+        Assert.Empty(Due(15.5)); // still in backoff
         Lose(1, 16);
         Finish(Assert.Single(Due(16)), SyncOutcome.Succeeded, 16);
         Assert.Empty(Due(1000));
@@ -258,7 +258,7 @@ public sealed class SyncTableTests
             _table.StopReconnecting(Id(i));
         foreach (var start in starts)
             Finish(start, SyncOutcome.Failed, 12);
-        Assert.Empty(Due(12)); // who was in line has left it
+        Assert.Empty(Due(12)); // the queued peers were removed
     }
 
     [Fact]
@@ -387,7 +387,7 @@ public sealed class SyncTableTests
         _table.Refresh(Id(1), TimeSpan.FromSeconds(3));
         _table.Refresh(Id(1), TimeSpan.FromSeconds(3));
         Assert.Single(Due(3));
-        _table.Refresh(Id(2), TimeSpan.FromSeconds(3)); // never heard of
+        _table.Refresh(Id(2), TimeSpan.FromSeconds(3)); // an unknown peer
         Assert.Single(Due(3));
     }
 
@@ -399,13 +399,13 @@ public sealed class SyncTableTests
             Observe(i, SyncReason.Learned);
         _table.CatalogSize = 320; // ten tokens
         var starts = Due(0);
-        Assert.Equal(SyncTable.MaxLearning, starts.Count); // 16 tokens begin two
+        Assert.Equal(SyncTable.MaxLearning, starts.Count); // 16 tokens allow two syncs to start
         foreach (var start in starts)
         {
             _table.OnNewPeersFound(start.SyncId);
             Finish(start, SyncOutcome.Succeeded, 0);
         }
-        Assert.Empty(Due(2.4)); // 4 are owed, and one is needed: 2.5 s
+        Assert.Empty(Due(2.4)); // the balance is -4 and must reach 1, which takes 2.5 s
         Assert.Equal(2.5, _table.NextDue(TimeSpan.FromSeconds(2.4))!.Value.TotalSeconds, 6);
         Assert.Single(Due(2.6));
     }
@@ -428,10 +428,10 @@ public sealed class SyncTableTests
         Observe(11, SyncReason.Learned, 1000);
         Observe(12, SyncReason.Learned, 1000);
         var first = Due(1000)[0];
-        _table.OnNewPeersFound(first.SyncId); // there is more to hear of: the rest keeps its place
+        _table.OnNewPeersFound(first.SyncId); // new peers were found, so the rest stay queued
         Finish(first, SyncOutcome.Succeeded, 1000);
         Assert.Single(Due(1000));
-        _table.SetRefreshInterval(TimeSpan.FromSeconds(100), TimeSpan.FromSeconds(1000)); // nobody announces us any more
+        _table.SetRefreshInterval(TimeSpan.FromSeconds(100), TimeSpan.FromSeconds(1000)); // the local entry is no longer gossiped
         Assert.NotEmpty(Due(1030));
     }
 
@@ -473,7 +473,7 @@ public sealed class SyncTableTests
         Assert.InRange(started, 16, 64);
         for (var i = 2000; i < 2100; i++)
             Observe(i, SyncReason.Dialled, 2000);
-        Assert.Equal(SyncTable.MaxBackground, Due(2000).Count); // named ones are not drawn by lot
+        Assert.Equal(SyncTable.MaxBackground, Due(2000).Count); // dialed peers are not sampled
     }
 
     [Fact]
@@ -485,7 +485,7 @@ public sealed class SyncTableTests
         Assert.True(_table.Knows(Id(0)));
         _table.Forget(Id(0));
         Assert.False(_table.Knows(Id(0)));
-        Observe(1, SyncReason.Dialled); // drawn or not, it was synced with as far as anybody knows
+        Observe(1, SyncReason.Dialled); // a peer that was not sampled already counts as synced
         Assert.Empty(Due(1000));
         _table.SetRefreshInterval(TimeSpan.FromSeconds(100), TimeSpan.FromSeconds(1000));
         var refreshed = new HashSet<PeerId>();
@@ -516,7 +516,7 @@ public sealed class SyncTableTests
             Assert.InRange(due, least - 0.000001, most + 0.000001);
             Assert.Empty(Take(table, 5 + due - 0.001));
             Assert.Equal(SyncTable.MaxLearning, Take(table, 5 + due + 0.000001).Count);
-            table.Observe(Id(99), SyncReason.Dialled, TimeSpan.FromSeconds(5), Persist); // named ones are not
+            table.Observe(Id(99), SyncReason.Dialled, TimeSpan.FromSeconds(5), Persist); // dialed peers are not delayed
             Assert.Single(Take(table, 5));
         }
     }
@@ -528,7 +528,7 @@ public sealed class SyncTableTests
         for (var i = 1; i <= 3; i++)
             Observe(i, SyncReason.Neighbor);
         Assert.Empty(Due(0));
-        Observe(1, SyncReason.Learned, 0.1); // its entry came by gossip, as of anybody else
+        Observe(1, SyncReason.Learned, 0.1); // its entry arrived by gossip
         Observe(2, SyncReason.Neighbor, 0.1); // once more
         Observe(3, SyncReason.Dialled, 0.1);
         Assert.Equal(Id(3), Assert.Single(Due(0.1)).Peer);
@@ -536,7 +536,7 @@ public sealed class SyncTableTests
         Assert.Empty(Due(0.499));
         Assert.Equal(Id(2), Assert.Single(Due(0.5, fresh: false)).Peer);
 
-        // Where nobody announces it does not come by itself.
+        // Without gossip no announcement will arrive, so the sync starts immediately.
         var unannounced = new SyncTable(new SeededRandom(1), TimeSpan.FromSeconds(100));
         unannounced.Observe(Id(1), SyncReason.Neighbor, TimeSpan.Zero, TimeSpan.Zero);
         var starts = new List<SyncStart>();

@@ -65,7 +65,7 @@ public sealed class TwinTests
                 await world.DelayAsync(Second);
                 Assert.False(atSecond.IsOnline);
             }
-            await atFirst.ExecuteAsync(GroupWorld.Increment(1)); // nobody has disturbed the two
+            await atFirst.ExecuteAsync(GroupWorld.Increment(1)); // the duplicate has not disrupted the group
 
             await atFirst.DisposeAsync();
             await first.DisposeAsync();

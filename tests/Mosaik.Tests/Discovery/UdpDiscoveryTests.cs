@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Tests.Discovery;
 
 /// <summary>
-/// Counterparts of Rust's discovery tests over UDP on loopback. What depends on exact times is asserted by
-/// <see cref="GossipDiscoveryTests"/>; here is what must come, in its order.
+/// Ports of Rust's discovery tests, over loopback UDP. They check events and their order; <see cref="GossipDiscoveryTests"/> checks exact
+/// timing.
 /// </summary>
 public sealed class UdpDiscoveryTests
 {
@@ -83,7 +83,7 @@ public sealed class UdpDiscoveryTests
             var second = (await events.NextAsync<DiscoveryEvent.PeerDiscovered>()).Entry.Id;
             Assert.Equal(expected.Order(), new[] { first, second }.Order());
         }
-        // A change that no sync carries: when it has arrived, the departure will as well.
+        // Only gossip can deliver this change, so its arrival shows that the departure will arrive too.
         n1.Discovery.AddTags("joined");
         foreach (var node in new[] { n0, n2 })
             await UntilAsync(node, c => c.Get(n1.Local.Id) is { Tags.Count: 1 }, "the change by gossip");
@@ -111,7 +111,7 @@ public sealed class UdpDiscoveryTests
         }
     }
 
-    /// <summary>The events of a node but for updates, whose times are not those of a busy machine.</summary>
+    /// <summary>Reads a node's events, skipping updates because their timing is unpredictable under load.</summary>
     private sealed class Events(Network node) : IAsyncDisposable
     {
         private readonly IAsyncEnumerator<DiscoveryEvent> _events = node.Discovery.EventsAsync().GetAsyncEnumerator();

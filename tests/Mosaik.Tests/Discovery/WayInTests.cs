@@ -5,7 +5,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Discovery;
 
-/// <summary>Nodes whose only way into the network comes up after them.</summary>
+/// <summary>Tests nodes whose only bootstrap peer starts after them.</summary>
 public sealed class WayInTests
 {
     private const int DatagramsBeforeAnyAnswer = 10;

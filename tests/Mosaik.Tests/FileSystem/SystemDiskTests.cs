@@ -3,7 +3,7 @@ using Mosaik.FileSystem.Driver.Apple;
 
 namespace Mosaik.Tests.FileSystem;
 
-/// <summary>What the operating system does with files that have to last.</summary>
+/// <summary>Tests durable file operations on the real file system.</summary>
 public sealed class SystemDiskTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("mosaik-disk").FullName;
@@ -134,7 +134,7 @@ public sealed class SystemDiskTests : IDisposable
     public void Only_the_owner_reads_what_is_kept()
     {
         if (OperatingSystem.IsWindows())
-            return; // a folder there has the rights of the one around it
+            return; // on Windows, a directory inherits its parent's permissions
         var disk = new SystemDisk(Path.Combine(_folder, "mine"));
         disk.CreateFile("secret").Dispose();
         disk.TryLock()?.Dispose();
@@ -149,7 +149,7 @@ public sealed class SystemDiskTests : IDisposable
     public void A_flush_that_fails_says_so()
     {
         if (!OperatingSystem.IsLinux())
-            return; // such a file is only there
+            return; // /dev/full exists only on Linux
         using var full = File.OpenHandle("/dev/full", FileMode.Open, FileAccess.Write);
 
         var thrown = Assert.Throws<IOException>(() => SystemFiles.Calls.Flush(full, "/dev/full"));

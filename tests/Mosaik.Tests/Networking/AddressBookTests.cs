@@ -45,7 +45,7 @@ public sealed class AddressBookTests
         Assert.Single(_book.Resolve(Alice, At(10 + seconds - 0.001)));
         Assert.Empty(_book.Resolve(Alice, At(10 + seconds)));
         _book.Add(Alice, source, [Ip(1)], At(10));
-        _book.Add(Alice, source, [Ip(1)], At(200)); // said again
+        _book.Add(Alice, source, [Ip(1)], At(200)); // refreshes the hint
         Assert.Single(_book.Resolve(Alice, At(200 + seconds - 0.001)));
     }
 
@@ -53,7 +53,7 @@ public sealed class AddressBookTests
     public void Recalled_addresses_live_for_five_minutes()
     {
         _catalog[Alice] = [Ip(1)];
-        _book.RetainSigned(Alice, [Ip(1)], At(1)); // still held
+        _book.RetainSigned(Alice, [Ip(1)], At(1)); // still in the catalog
         Assert.Single(_book.Resolve(Alice, At(10_000)));
         _catalog.Clear();
         Assert.Empty(_book.Resolve(Alice, At(10_000)));

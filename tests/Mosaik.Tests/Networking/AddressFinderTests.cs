@@ -4,7 +4,7 @@ using Mosaik.Networking.Protocol.Routers;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>Under which address others see a node.</summary>
+/// <summary>Tests discovery of a node's external address and NAT behavior.</summary>
 public sealed class AddressFinderTests
 {
     [Fact]
@@ -40,7 +40,10 @@ public sealed class AddressFinderTests
         }
     }
 
-    /// <summary>An answer is where the node is seen, and after "by" the peer that was asked. It listens at 192.168.1.2:5, and port 9 is mapped.</summary>
+    /// <summary>
+    /// Each answer is an observed address, optionally followed by "by" and the observer. The node listens on 192.168.1.2:5, and port 9 is
+    /// mapped.
+    /// </summary>
     [Theory]
     [InlineData("192.168.1.2:5, 127.0.0.1:5", null)]
     [InlineData("203.0.113.1:5", "203.0.113.1:5 Steady")]

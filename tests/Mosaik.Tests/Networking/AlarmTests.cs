@@ -3,7 +3,7 @@ using Mosaik.Networking.Driver;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>Rings no later than it was set for, and not more often than it has to.</summary>
+/// <summary>An alarm fires no later than its due time, and no more often than necessary.</summary>
 public sealed class AlarmTests : IAsyncDisposable
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);

@@ -60,7 +60,7 @@ public sealed class DiallingTests
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(dials));
         });
 
-        // At 8 s it is too late for a turn of their own.
+        // At 8 s, the remaining dials have waited too long to use a new token.
         Assert.Equal([.. Enumerable.Repeat(0.0, 15), 4, .. Enumerable.Repeat(9.5, 15)], begun);
 
         async Task DialAsync(DialThrottle turns, CancellationToken end)
@@ -78,7 +78,7 @@ public sealed class DiallingTests
         Assert.All(waits.Take(200), w => Assert.Equal(TimeSpan.Zero, w));
         Assert.Equal(0.02, waits[200].TotalSeconds, 0.001);
         Assert.Equal(2, waits[299].TotalSeconds, 0.001);
-        Assert.Equal(TimeSpan.Zero, budget.Reserve(Peer(1000), At(2.1))); // the debt is paid
+        Assert.Equal(TimeSpan.Zero, budget.Reserve(Peer(1000), At(2.1))); // the bucket has refilled
     }
 
     [Fact]

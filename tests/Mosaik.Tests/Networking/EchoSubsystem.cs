@@ -3,7 +3,7 @@ using Mosaik.Networking.Protocol;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>All that a node does in tests of what is below: it answers every message of the ping protocol with the same one.</summary>
+/// <summary>A minimal subsystem for transport tests. It echoes every message on the ping protocol.</summary>
 internal sealed class EchoSubsystem(Network network) : ISubsystem, IProtocolHandler
 {
     public string Name => "echo";

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>Nodes that end at any moment, on several threads at once: nothing hangs, and nothing else is thrown than the end.</summary>
+/// <summary>Disposing a node at any moment, from several threads, must not hang or throw anything but shutdown exceptions.</summary>
 public sealed class EndingTests
 {
     private static readonly TimeSpan Patience = BusyMachine.Patience;
@@ -83,7 +83,7 @@ public sealed class EndingTests
             await b.DisposeAsync().AsTask().WaitAsync(Patience, Token);
         }
 
-        Assert.Equal(1, seen[0]); // what had arrived may follow
+        Assert.Equal(1, seen[0]); // the second message may follow if it was already buffered
         await b.Completion;
     }
 
@@ -104,7 +104,7 @@ public sealed class EndingTests
     private static Task AllAsync(params Func<ValueTask>[] ends) =>
         Task.WhenAll(ends.Select(end => Task.Run(async () => await end(), Token))).WaitAsync(Patience, Token);
 
-    /// <summary>What was going on has come to its end, or says that its node or handle has.</summary>
+    /// <summary>Asserts that a task completes, or fails because its node or handle was closed.</summary>
     private static async Task EndsAsync(Task task)
     {
         try

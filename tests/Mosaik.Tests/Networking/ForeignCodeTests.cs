@@ -8,8 +8,8 @@ using Mosaik.Streams;
 namespace Mosaik.Tests.Networking;
 
 /// <summary>
-/// Code of the application inside a node: what it throws costs nobody else anything, what it waits for does not hold the
-/// end up, and what it carries along is not kept.
+/// Application code must not harm a node: its exceptions are contained, its blocking does not delay shutdown, and its execution context is
+/// not retained.
 /// </summary>
 public sealed class ForeignCodeTests
 {
@@ -93,7 +93,7 @@ public sealed class ForeignCodeTests
         await using var consumer = other.Streams.Consume<int>();
         await asked.Task.WaitAsync(Token);
 
-        await node.DisposeAsync(); // does not return, if it waits for the rule
+        await node.DisposeAsync(); // would hang if it waited for AcceptIf
         await node.Completion;
         Assert.Contains(log.Lines, static line => line.Id == 1007);
         answer.Set();
@@ -165,7 +165,7 @@ public sealed class ForeignCodeTests
         Assert.Equal(5, await consumer.ReadAsync(Token));
     }
 
-    /// <summary>As a provider behaves that was disposed: it throws at whoever logs.</summary>
+    /// <summary>Emulates a disposed logging provider, which throws on every log call.</summary>
     private sealed class ThrowingLogger(LogLevel least) : ILoggerFactory, ILogger
     {
         private int _thrown;

@@ -2,7 +2,7 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>Frames that leave in one write.</summary>
+/// <summary>Tests batching several frames into one write.</summary>
 public sealed class FrameBatchTests
 {
     private readonly FramePool _frames = new();

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>The memory for large frames.</summary>
+/// <summary>Tests the memory budget for large frames.</summary>
 public sealed class FrameBudgetTests : IDisposable
 {
     private static readonly PeerId[] Peers = [.. Enumerable.Range(0, 5).Select(i => LinkWorld.Key(i).PeerId)];
@@ -71,14 +71,14 @@ public sealed class FrameBudgetTests : IDisposable
         var receiving = server.ReceiveAsync().AsTask();
         await Delay(20);
         Assert.False(receiving.IsCompleted);
-        Assert.False(sending.IsCompleted); // the peer is paused: a window, a buffer, and what was read
+        Assert.False(sending.IsCompleted); // flow control blocks the sender
         blocker.Dispose();
         Assert.Equal(Claim, (await receiving).Length);
         await sending;
         Assert.Equal(budget.Capacity - Claim, budget.Available);
         await client.SendRawAsync(new byte[1]);
         await server.ReceiveAsync();
-        Assert.Equal(budget.Capacity, budget.Available); // ends with the frame
+        Assert.Equal(budget.Capacity, budget.Available); // the next receive releases the permit
     });
 
     [Fact]

@@ -66,7 +66,7 @@ public sealed class FrameTests
         Assert.Equal(!allowed, status == FrameStatus.TooLarge);
         Assert.Equal(claim == 0 && allowed, status == FrameStatus.Complete);
         buffer.GetMemory();
-        Assert.InRange(buffer.Capacity, 4, FrameBuffer.MaxRetainedCapacity); // the claim has taken no memory
+        Assert.InRange(buffer.Capacity, 4, FrameBuffer.MaxRetainedCapacity); // nothing was allocated for the claimed length
     }
 
     [Fact]
@@ -235,7 +235,7 @@ public sealed class FrameTests
         }
     }
 
-    /// <summary>Counts, and gives exactly what is asked for.</summary>
+    /// <summary>A pool that tracks rented arrays and returns exactly the requested length.</summary>
     private sealed class ExactPool : ArrayPool<byte>
     {
         private readonly HashSet<byte[]> _out = new(ReferenceEqualityComparer.Instance as IEqualityComparer<byte[]>);

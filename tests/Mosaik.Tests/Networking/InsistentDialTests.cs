@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>A dial that is begun anew while nothing answers.</summary>
+/// <summary>Tests hedged dials, which start further attempts while there is no response.</summary>
 public sealed class InsistentDialTests
 {
     private static readonly TimeSpan[] Again = [Seconds(2), Seconds(4)];
@@ -60,7 +60,7 @@ public sealed class InsistentDialTests
                 var isFirst = made.Count == 0;
                 var connection = (await world.ConnectAsync(WireProtocol.Ping)).Client;
                 made.Add(connection);
-                await Task.Delay(Seconds(isFirst ? 3 : 0.5), world.Scheduler.TimeProvider, CancellationToken.None); // deaf to its end
+                await Task.Delay(Seconds(isFirst ? 3 : 0.5), world.Scheduler.TimeProvider, CancellationToken.None); // ignores cancellation
                 return connection;
             });
             var winner = await dial.RunAsync(Again, static () => true, default);

@@ -12,7 +12,7 @@ using Mosaik.Tests.Discovery;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>A network with a key, and nodes that know everything about it but that.</summary>
+/// <summary>Tests the network key, including against nodes that know every id and address but not the key.</summary>
 public sealed class KeyTests : IDisposable
 {
     private const string Key = "the key of these tests", Other = "another key, as long";
@@ -104,7 +104,7 @@ public sealed class KeyTests : IDisposable
         await Assert.ThrowsAsync<LinkException>(async () => await before.Discovery.PingAsync(after.Local.Address));
         await using var old = before.Collections.Map<string, int>("stock");
         await using var same = after.Collections.Map<string, int>("stock");
-        Assert.Equal(before.Discovery.Me.Entry.Groups, after.Discovery.Me.Entry.Groups); // so what is on disk stays
+        Assert.Equal(before.Discovery.Me.Entry.Groups, after.Discovery.Me.Entry.Groups); // group ids do not depend on the key, so persisted data survives rotation
     });
 
     [Fact]

@@ -243,7 +243,7 @@ public sealed class LinkTests : IDisposable
         Assert.Equal((LinkPhase.Send, LinkErrorKind.Io, code), (sent.Phase, sent.Kind, sent.RemoteCode!.Value));
         var closed = await Assert.ThrowsAsync<LinkException>(async () => await client.CloseAsync(CloseCode.Success));
         Assert.Equal((LinkErrorKind.AlreadyClosed, code), (closed.Kind, closed.RemoteCode!.Value));
-        await server.WaitClosedAsync(); // closed at this end: normally
+        await server.WaitClosedAsync(); // a local close does not throw
         if (code == CloseCode.Success)
             await client.WaitClosedAsync();
         else
@@ -299,7 +299,7 @@ public sealed class LinkTests : IDisposable
         await server.SendRawAsync(new byte[1_000]);
         var before = _world.Scheduler.Now;
         server.Abort(CloseCode.TooSlow);
-        server.Abort(CloseCode.Success); // the first one counts
+        server.Abort(CloseCode.Success); // the first code wins
         await server.WaitClosedAsync();
         Assert.Equal(before, _world.Scheduler.Now);
         await AssertClosedWith(client, CloseCode.TooSlow);
@@ -389,7 +389,7 @@ public sealed class LinkTests : IDisposable
     public void A_silent_opener_is_closed_when_the_deadline_of_accepting_expires() => _world.Run(async () =>
     {
         var (near, far) = await _world.ConnectAsync(WireProtocol.Groups);
-        await near.OpenStreamAsync(TransportStreamDirection.Bidirectional); // and not a byte
+        await near.OpenStreamAsync(TransportStreamDirection.Bidirectional); // sends nothing
         using var deadline = _world.Deadline(2);
         await Assert.ThrowsAsync<MosaikTimeoutException>(async () =>
             await Link.AcceptAsync(_world.ServerContext, WireProtocol.Groups, far, deadline, default));

@@ -55,7 +55,7 @@ internal sealed class LinkWorld : IDisposable
     public LinkContext Context() => new(
         Scheduler.TimeProvider, Scheduler, new NetworkMetrics(_meter, "test"), Log, _termination.Token);
 
-    /// <summary>A connection, both ends.</summary>
+    /// <summary>Returns both sides of a new connection.</summary>
     public async Task<(ITransportConnection Client, ITransportConnection Server)> ConnectAsync(
         WireProtocol protocol, string? alpn = null)
     {
@@ -65,7 +65,7 @@ internal sealed class LinkWorld : IDisposable
         return (client, await accepting);
     }
 
-    /// <summary>A link, both ends, after one message from the opener.</summary>
+    /// <summary>Returns both sides of a new link, after the client's first message has been received.</summary>
     public async Task<(Link Client, Link Server)> OpenAsync(
         WireProtocol? protocol = null, CancellationToken clientOwner = default, CancellationToken serverOwner = default)
     {

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>Keeps what is logged.</summary>
+/// <summary>A logger that collects its lines in a list.</summary>
 internal sealed class ListLogger : ILoggerFactory, ILogger
 {
     public List<(int Id, LogLevel Level, string Text)> Lines { get; } = [];

@@ -10,7 +10,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>Life of a node: options, start, online, leaving, abort, failure.</summary>
+/// <summary>Tests the node lifecycle: options, startup, going online, graceful shutdown, abort and failure.</summary>
 public sealed class NetworkTests : IDisposable
 {
     private static readonly NetworkId App = "my-app";
@@ -77,7 +77,7 @@ public sealed class NetworkTests : IDisposable
         options.Validate();
         Assert.Equal((5, 5), (options.OnlineTimeout.TotalSeconds, options.ShutdownTimeout.TotalSeconds));
         Assert.Empty(options.BindAddresses);
-        Assert.Equal(RelayMode.Disabled, options.Relay); // nothing is sent to anybody
+        Assert.Equal(RelayMode.Disabled, options.Relay); // no third party is contacted by default
     }
 
     [Theory]
@@ -374,7 +374,7 @@ public sealed class NetworkTests : IDisposable
     private ValueTask<Network> Start(Func<Network, IEnumerable<ISubsystem>> compose) =>
         Network.StartAsync(App, Options(), compose, default);
 
-    // Not Task.Delay: ended by its token, it continues on the thread pool.
+    // Avoids Task.Delay, which resumes on the thread pool when it is canceled.
     private async ValueTask ThreeSeconds(CancellationToken token) =>
         await new Signal(_scheduler, _scheduler.TimeProvider).WaitAsync(TimeSpan.FromSeconds(3), token);
 

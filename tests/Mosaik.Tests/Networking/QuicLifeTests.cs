@@ -7,7 +7,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>What becomes of the connections of whole nodes: real QUIC on hosts in memory, under virtual time.</summary>
+/// <summary>Tests connection migration, throughput and cleanup, with real QUIC over in-memory hosts in virtual time.</summary>
 public sealed class QuicLifeTests : IDisposable
 {
     private static readonly NetworkId App = "my-app";
@@ -36,11 +36,11 @@ public sealed class QuicLifeTests : IDisposable
         var start = _scheduler.Now;
         await producer.WriteAsync(7);
         Assert.Equal(7, await consumer.ReadAsync());
-        // Nobody tells a host that its router has chosen another port: the subscriber is found by its keep-alive.
+        // A host is not notified of a NAT rebinding, so only the subscriber's next keep-alive reveals its new port.
         Assert.InRange((_scheduler.Now - start).TotalSeconds, 0, moving == 0 ? 0.5 : 5);
     });
 
-    /// <summary>Nothing comes from the publisher any more that could show the way, as behind a firewall; and there is no relay.</summary>
+    /// <summary>There is no relay, and, as behind a firewall, no packet from the publisher reveals a working path.</summary>
     [Fact]
     public void A_stream_goes_on_at_another_known_address_of_its_publisher() => Run(async () =>
     {
@@ -62,7 +62,7 @@ public sealed class QuicLifeTests : IDisposable
         Assert.InRange((_scheduler.Now - start).TotalSeconds, 0, 5);
     });
 
-    /// <summary>With a window that does not grow it takes 6 s, and with CUBIC at this loss minutes.</summary>
+    /// <summary>The transfer would take 6 s with a fixed window, and minutes with CUBIC at 1% loss.</summary>
     [Theory]
     [InlineData(CongestionControl.Cubic, 0)]
     [InlineData(CongestionControl.Bbr, 0.01)]
@@ -122,8 +122,8 @@ public sealed class QuicLifeTests : IDisposable
     });
 
     /// <summary>
-    /// The network in memory does, and so do the timers of visitors, which the virtual clock keeps until their time. The runner's context, which
-    /// flows into every task, leads to the tests that run beside this one.
+    /// Whether an object references unrelated nodes: the in-memory network, disposed timers (which the virtual clock keeps until they are
+    /// due), and the test context, which flows into every task and reaches concurrent tests.
     /// </summary>
     private static bool LeadsToOthers(object part) => part is InMemoryDatagramNetwork or InMemoryHost or TestContext
         || (part is ITimer && part.GetType().GetField("_disposed", BindingFlags.Instance | BindingFlags.NonPublic)?.GetValue(part) is true);

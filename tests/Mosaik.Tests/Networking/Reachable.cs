@@ -3,12 +3,14 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>What an object keeps in memory, found by following its fields: no collector has to agree, and a leak names its holder.</summary>
+/// <summary>
+/// Finds leaks by walking an object's fields. It does not depend on the garbage collector, and it reports the reference chain.
+/// </summary>
 internal static class Reachable
 {
-    /// <summary>Each object of a type that the root leads to, with the shortest chain of fields.</summary>
-    /// <param name="root">Where to begin.</param>
-    /// <param name="isBorder">What is not looked into.</param>
+    /// <summary>Returns each object of a type that is reachable from the root, with the shortest chain of fields.</summary>
+    /// <param name="root">The object to start from.</param>
+    /// <param name="isBorder">Selects objects that are not traversed.</param>
     public static List<(T Found, string Chain)> From<T>(object root, Func<object, bool> isBorder)
     {
         List<(T, string)> found = [];
@@ -32,7 +34,7 @@ internal static class Reachable
     {
         if (value is Array array)
         {
-            if (HasReferences(array.GetType().GetElementType()!))   // an array has one
+            if (HasReferences(array.GetType().GetElementType()!))   // an array has an element type
             {
                 foreach (var element in array)
                     yield return ("[]", element);

@@ -57,7 +57,7 @@ public sealed class RouterTests : IDisposable
         var before = _world.Scheduler.Now;
         await Assert.ThrowsAsync<OperationCanceledException>(async () =>
             await new Signal(_world.Scheduler).WaitAsync(deadline.Token));
-        Assert.Equal(4, (_world.Scheduler.Now - before).TotalSeconds, 0.1); // the wait counted
+        Assert.Equal(4, (_world.Scheduler.Now - before).TotalSeconds, 0.1); // the time spent waiting for a slot is deducted
     });
 
     [Fact]
@@ -167,7 +167,7 @@ public sealed class RouterTests : IDisposable
         var connections = new List<ITransportConnection>();
         for (var i = 0; i < 5; i++)
             connections.Add(await DialAsync(i % 2 == 0 ? WireProtocol.Ping.Alpn : WireProtocol.Streams.Alpn));
-        await Until(() => _opened == 5 && _handler.Served.Count == 4); // one waits for a place
+        await Until(() => _opened == 5 && _handler.Served.Count == 4); // one waits for a slot
         _router.StopAccepting();
         await Assert.ThrowsAsync<TransportException>(() => DialAsync(WireProtocol.Ping.Alpn));
         _world.Termination.Cancel();

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Networking;
 
-/// <summary>Encoded datums as they go on the wire: length in front, big-endian.</summary>
+/// <summary>Tests pooled frames: an encoded message with a big-endian length prefix.</summary>
 public sealed class SharedFrameTests
 {
     private readonly FramePool _frames = new();

@@ -68,7 +68,7 @@ public sealed class EndpointAddressTests
     [InlineData("169.254.0.1", true), InlineData("fd00::1", true), InlineData("2001:db8::1", false)]
     public void Half_of_the_room_is_for_private_addresses(string address, bool isPrivate)
     {
-        // Among 16 public candidates a private one stays, and one more of theirs does not.
+        // Added to 16 public candidates, a private address is published and a 17th public address is not.
         IEnumerable<TransportAddress> others = Enumerable.Range(1, 16).Select(static i => Ip($"9.9.9.{i}:1"));
         var own = new TransportAddress.Ip(IPAddress.Parse(address), 1);
         var published = EndpointAddress.Publishable(Id, others.Append(own), false);
@@ -80,7 +80,7 @@ public sealed class EndpointAddressTests
     public void The_first_ones_are_of_most_use()
     {
         IEnumerable<TransportAddress> candidates = Enumerable.Range(1, 20).Select(static i => Ip($"172.{16 + (i % 16)}.{i}.1:1"));
-        TransportAddress lan = Ip("192.168.1.5:1"); // the last one in the order of the wire
+        TransportAddress lan = Ip("192.168.1.5:1"); // last in wire order
         Assert.Contains(lan, EndpointAddress.Publishable(Id, candidates.Prepend(lan), false).Addresses);
     }
 

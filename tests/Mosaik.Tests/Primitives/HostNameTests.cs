@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Primitives;
 
-/// <summary>Peers that are named with the host on which they are.</summary>
+/// <summary>Tests peer addresses that contain host names.</summary>
 public sealed class HostNameTests
 {
     private static readonly PeerId Id = SecretKey.FromText("somebody").PeerId;

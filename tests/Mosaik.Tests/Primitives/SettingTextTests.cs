@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Primitives;
 
-/// <summary>What settings, variables and files add to a text must not make another identity or network of it.</summary>
+/// <summary>Stray characters from configuration, environment variables or files must not change an identity or a network id.</summary>
 public sealed class SettingTextTests
 {
     private const string Key = "00112233445566778899aabbccddeeff00112233445566778899AABBCCDDEEFF";

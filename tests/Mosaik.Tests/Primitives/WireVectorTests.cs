@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Primitives;
 
-/// <summary>Walks the categories of <c>wire.json</c> that this room owns; another room or assembly owns each of the others.</summary>
+/// <summary>Checks the categories of <c>wire.json</c> that belong to this module.</summary>
 public sealed class WireVectorTests
 {
     private static readonly VectorFile File = VectorFile.Load("wire.json");
@@ -17,7 +17,7 @@ public sealed class WireVectorTests
         "endpoint-addr", "endpoint-addr-decode",
     ];
 
-    /// <summary>Walked by the tests of Mosaik.Postcard and of Mosaik.Networking.</summary>
+    /// <summary>The categories that the tests of Mosaik.Postcard and Mosaik.Networking check.</summary>
     private static readonly string[] Elsewhere =
     [
         "varint", "zigzag", "varint-decode", "varint-reject", "postcard", "postcard-decode", "postcard-reject",
@@ -48,7 +48,7 @@ public sealed class WireVectorTests
                 var op => throw new NotSupportedException($"{v}: {op}"),
             };
             Assert.True(id == UniqueId.FromRaw(v.Expected), v.Name);
-            // The other direction: the text of the result is the id itself, and the bytes survive.
+            // The string and byte forms must round-trip.
             Assert.True(UniqueId.Parse(id.ToString()) == id && UniqueId.FromRaw(id.AsSpan()) == id, v.Name);
         }
     }

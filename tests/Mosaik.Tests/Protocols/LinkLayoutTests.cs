@@ -146,7 +146,7 @@ public sealed class LinkLayoutTests
     private static ValueTask<Mosaik.Networking.Driver.Link> OpenCheckedAsync(ProtocolWorld w) =>
         w.Client.Local.OpenLinkAsync(WireProtocol.Custom(CheckedName, 4096), w.Server.Local.Address, default, default);
 
-    /// <summary>Postcard without a layout, as Rust nodes and earlier versions have it.</summary>
+    /// <summary>A Postcard codec without a layout, like those of Rust nodes and earlier versions.</summary>
     internal sealed class Undescribed<T> : IDatumCodec<T>
     {
         private readonly IDatumCodec<T> _postcard = DatumCodec.Default<T>();

@@ -6,7 +6,7 @@ using static Mosaik.Tests.Protocols.ProtocolWorld;
 
 namespace Mosaik.Tests.Protocols;
 
-/// <summary>Which names a node serves, and to whom.</summary>
+/// <summary>Tests protocol registration, link limits and authorization.</summary>
 public sealed class ListenerTests
 {
     private readonly TestJwt _jwt = new(TestJwt.DefaultKey, TestJwt.DefaultIssuer);
@@ -106,7 +106,7 @@ public sealed class ListenerTests
         var stranger = await w.World.StartAsync("another");
         await Assert.ThrowsAsync<DiscoveryException>(async () => await stranger.Protocols.DialAsync(Lengths, w.Server.Local.Address));
 
-        // Nor when it does not ask first.
+        // A raw connection that skips discovery is rejected too.
         var connection = await stranger.Local.Endpoint.ConnectAsync(w.Server.Local.Id, w.Server.Local.Address.Addresses, Lengths.Name);
         Assert.Equal(CloseCode.DifferentNetwork, (await connection.WaitClosedAsync()).Code);
     });

@@ -7,7 +7,7 @@ using static Mosaik.Tests.Protocols.ProtocolWorld;
 
 namespace Mosaik.Tests.Protocols;
 
-/// <summary>Messages on links of the application, and how such links end.</summary>
+/// <summary>Tests sending, receiving and closing on custom-protocol links.</summary>
 public sealed class OwnLinkTests
 {
     [Fact]
@@ -205,7 +205,7 @@ public sealed class OwnLinkTests
         Assert.True((await RefusedAsync(link)).IsTransient);
     });
 
-    /// <summary>The ping is a link that Rust nodes have too: an empty frame there, a signed entry back.</summary>
+    /// <summary>Uses the ping protocol, which Rust nodes also serve: an empty request frame, and a signed entry in response.</summary>
     [Fact]
     public void Frames_are_those_of_the_links_of_the_library() => Run(async w =>
     {
@@ -224,7 +224,7 @@ public sealed class OwnLinkTests
         var error = await Assert.ThrowsAsync<LinkException>(async () => await client.Protocols.DialAsync(patient, server.Local.Address));
         Assert.Equal(LinkErrorKind.InvalidAlpn, error.Kind);
 
-        // The rule holds the link back until its connection has ended. Only a client without layouts sends that early.
+        // AcceptIf blocks until the connection has closed. Only a client without layouts can send before it is accepted.
         using var closed = new ManualResetEventSlim();
         var got = new TaskCompletionSource<List<string>>();
         await using var listener = server.Protocols.Listen(

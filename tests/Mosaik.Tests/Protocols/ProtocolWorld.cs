@@ -5,7 +5,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Protocols;
 
-/// <summary>Two simulated nodes that know each other, and a protocol that answers texts with their lengths.</summary>
+/// <summary>Two simulated nodes that know each other, and a protocol that responds to each string with its length.</summary>
 internal sealed record ProtocolWorld(SimulatedWorld World, Network Server, Network Client, ListLogger Log)
 {
     public static ProtocolDefinition<string, int> Lengths { get; } = new("/test/lengths/1");

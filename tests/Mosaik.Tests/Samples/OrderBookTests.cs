@@ -6,7 +6,7 @@ using OrderBook;
 
 namespace Mosaik.Tests.Samples;
 
-/// <summary>The sample's matching, in a fixed order, and its bytes, against the vectors <c>orderbook/*</c>.</summary>
+/// <summary>Tests the OrderBook sample's matching, and its encoding against the vectors <c>orderbook/*</c>.</summary>
 public sealed class OrderBookTests
 {
     private static readonly VectorFile Vectors = VectorFile.Load("groups.json");

@@ -7,7 +7,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Messages for some nodes, the failure detector, and processes that exit right after they have sent.</summary>
+/// <summary>Tests addressed messages, topics, the failure detector, and processes that exit right after sending.</summary>
 public sealed class BroadcastAddressingTests : IDisposable
 {
     private const int Gap = -1;

@@ -3,7 +3,7 @@ using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>The bytes of a broadcast, and the bounds of what its two halves remember.</summary>
+/// <summary>Tests the broadcast wire format, and the memory limits of the sender and listener cores.</summary>
 public sealed class BroadcastCoreTests
 {
     private static readonly PeerId Speaker = SecretKey.FromText("speaker").PeerId;

@@ -8,7 +8,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Whole nodes in a conversation: what is said arrives, or a gap does.</summary>
+/// <summary>Tests broadcasts between complete nodes: each message is either delivered or reported as a gap.</summary>
 public sealed class BroadcastTests : IDisposable
 {
     private const int Gap = -1;
@@ -90,7 +90,7 @@ public sealed class BroadcastTests : IDisposable
         _world.Heal();
         await WaitAsync(20);
         Assert.Equal([0, Gap, Gap], all[1].Heard(all[0]));
-        Assert.Equal([Gap], all[0].Heard(all[1])); // it has said nothing, which the new connection shows
+        Assert.Equal([Gap], all[0].Heard(all[1])); // no second gap: the new connection shows that nothing was sent
         await all[0].SayAsync(1);
         await WaitAsync(1);
         Assert.Equal([0, Gap, Gap, 2], all[1].Heard(all[0]));
@@ -222,7 +222,7 @@ public sealed class BroadcastTests : IDisposable
         Assert.Equal(asks ? [(second.Local.Id, DatumLossCause.Disconnected)] : [], losses.Select(static loss => (loss.ProducerId, loss.Cause)));
     });
 
-    /// <summary><c>MOSAIK_BROADCAST_SEEDS=500</c> runs many.</summary>
+    /// <summary>Set <c>MOSAIK_BROADCAST_SEEDS=500</c> to run more seeds.</summary>
     [Fact]
     public void Whatever_is_cut_for_however_long_no_loss_is_silent_and_nothing_comes_twice()
     {
@@ -252,7 +252,7 @@ public sealed class BroadcastTests : IDisposable
         }
     }
 
-    /// <summary>Ascending, and a gap wherever something is missing, at the end too.</summary>
+    /// <summary>Asserts that the numbers ascend and that every loss, including one at the end, is marked by a gap.</summary>
     private static void AssertHonest(List<int> heard, int said, string context = "")
     {
         var (next, hasGap) = (0, false);
@@ -277,7 +277,7 @@ public sealed class BroadcastTests : IDisposable
         return all;
     }
 
-    /// <summary>A node that counts aloud, and notes what it hears.</summary>
+    /// <summary>A node that broadcasts consecutive numbers and records the messages it receives.</summary>
     private sealed class Member
     {
         private readonly List<BroadcastMessage<int>> _heard = [];

@@ -53,7 +53,7 @@ public sealed class ChannelConditionTests
         Assert.True(_when.Subscribed().AtLeast(0).IsMet);
         Assert.True(_when.Unsubscribed().AtLeast(3).IsMet); // fewer than three
         Assert.False(_when.Unsubscribed().AtLeast(2).IsMet);
-        Assert.False(_when.Subscribed().Not().Not().IsMet); // inverting twice changes nothing
+        Assert.False(_when.Subscribed().Not().Not().IsMet); // a second Not() has no effect
         Assert.Throws<ArgumentOutOfRangeException>(() => _when.Subscribed().AtLeast(-1));
     }
 
@@ -83,7 +83,7 @@ public sealed class ChannelConditionTests
         await condition;
         Assert.False(condition.IsMet);
         Assert.False(condition.WaitAsync().IsCompleted);
-        await condition.Not(); // fresh memory
+        await condition.Not(); // a new instance has no history
     });
 
     [Fact]

@@ -4,7 +4,7 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Criteria without a network: what they say, their bytes, their limits, and strangers' bytes.</summary>
+/// <summary>Tests criteria without a network: matching, encoding, limits and malformed input.</summary>
 public sealed class CriteriaTests
 {
     [Fact]
@@ -83,7 +83,7 @@ public sealed class CriteriaTests
     [Fact]
     public void A_value_that_is_none_of_the_member_is_malformed()
     {
-        var text = Criteria.Default.WhereEqual("City", "x"); // as if it came from elsewhere: bytes of another type
+        var text = Criteria.Default.WhereEqual("City", "x"); // valid; the criteria below encode a value of the wrong type
         Assert.True(CriteriaCodec.TryDecode(Criteria.Default.WhereEqual("City", 77UL).Encoded.Span, out var wrong));
         Assert.Equal(CriteriaOutcome.Malformed, CriteriaMatcher<Reading>.TryPrepare(wrong, out _, out _));
         Assert.Equal(CriteriaOutcome.Prepared, CriteriaMatcher<Reading>.TryPrepare(text, out _, out _));
@@ -123,11 +123,11 @@ public sealed class CriteriaTests
         var valid = Criteria.Default.WhereEqual("Id", 5UL).Encoded.ToArray();
         for (var length = CriteriaCodec.Mark.Length; length < valid.Length; length++)
             Assert.False(CriteriaCodec.TryDecode(valid.AsSpan(0, length), out _));
-        Assert.True(CriteriaCodec.TryDecode([.. valid, 1, 2, 3], out _)); // bytes behind are for later versions
+        Assert.True(CriteriaCodec.TryDecode([.. valid, 1, 2, 3], out _)); // trailing bytes are reserved for later versions
         Assert.False(CriteriaCodec.TryDecode([.. "crit"u8, 1, 0], out _)); // no conditions
         Assert.False(CriteriaCodec.TryDecode([.. "crit"u8, 1, 17], out _));
-        Assert.False(CriteriaCodec.TryDecode([.. "crit"u8, 1, 1, 1, (byte)'x', 0, 0], out _)); // any of nothing
-        Assert.False(CriteriaCodec.TryDecode([.. "crit"u8, 1, 1, 1, (byte)'x', 1, 0, 0], out _)); // a range without ends
+        Assert.False(CriteriaCodec.TryDecode([.. "crit"u8, 1, 1, 1, (byte)'x', 0, 0], out _)); // an empty value list
+        Assert.False(CriteriaCodec.TryDecode([.. "crit"u8, 1, 1, 1, (byte)'x', 1, 0, 0], out _)); // a range without bounds
         Assert.False(CriteriaCodec.TryDecode([.. "crit"u8, 1, 1, 1, (byte)'x', 2], out _));
         Assert.False(CriteriaCodec.TryDecode([.. valid, .. new byte[Criteria.MaxBytes]], out _));
     }
@@ -170,8 +170,8 @@ public sealed class CriteriaTests
         table.Remove(b);
         table.Remove(Backlog.NoFilter);
         Assert.False(table.Evaluate(datum)[a]);
-        Assert.Equal(a, table.Add(Prepare<Counted>(Criteria.Default.WhereEqual("Value", 3)))); // its place is used again
-        Assert.False(table.Evaluate(datum)[a]); // by its own criteria
+        Assert.Equal(a, table.Add(Prepare<Counted>(Criteria.Default.WhereEqual("Value", 3)))); // the slot is reused
+        Assert.False(table.Evaluate(datum)[a]); // the new criteria apply
         table.Remove(a);
         table.Remove(c);
         Assert.True(table.Evaluate(datum).IsEmpty);

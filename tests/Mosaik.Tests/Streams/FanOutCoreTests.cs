@@ -7,7 +7,8 @@ using Mosaik.Streams.Protocol;
 namespace Mosaik.Tests.Streams;
 
 /// <summary>
-/// Who has room, who waits and who lags (docs/protocol/streams.md#backpressure), without threads, links or time of its own.
+/// Tests backpressure, stalls and lag policies in the fan-out core, without threads, links or a clock
+/// (docs/protocol/streams.md#backpressure).
 /// </summary>
 public sealed class FanOutCoreTests
 {
@@ -120,7 +121,7 @@ public sealed class FanOutCoreTests
         var (fast, slow) = (core.Add(new Owner()), core.Add(new Owner()));
         foreach (var text in new[] { "a", "b", "c", "d" })
         {
-            Assert.Equal(2, Publish(core, text).Matched); // it was meant for whoever misses it
+            Assert.Equal(2, Publish(core, text).Matched); // a subscription that skips the message still counts as matched
             Take(core, fast);
             core.OnBatchWritten(fast, TimeSpan.Zero);
         }
@@ -395,7 +396,7 @@ public sealed class FanOutCoreTests
     [InlineData(LagPolicy.Disconnect), InlineData(LagPolicy.Skip), InlineData(LagPolicy.SlowProducer)]
     public void No_backlog_ever_exceeds_twice_the_buffer_in_datums_or_bytes(LagPolicy policy)
     {
-        // A sender that heeds HasRoom, takers that come and go.
+        // The sender respects HasCapacity, and subscriptions are drained at random.
         Gen.Select(Gen.Int[0, 9], Gen.Int[0, 2], Gen.Int[1, 30]).Array[0, 300].ForAll(script =>
         {
             const int BufferSize = 3;

@@ -4,7 +4,9 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>A sender who writes in the place of a sleeping writer: one writes at a time, and no datum is forgotten.</summary>
+/// <summary>
+/// Tests inline writes, in which a sender writes in place of the idle writer loop: writes never overlap, and no message is lost.
+/// </summary>
 public sealed class FanOutLendingTests
 {
     private static readonly FramePool Frames = new();
@@ -29,7 +31,7 @@ public sealed class FanOutLendingTests
         Assert.Equal(1, _backlog.Count); // not accepted by the transport yet
         Assert.False(_core.OnBatchWritten(_backlog, Later));
         Publish();
-        Assert.Equal(2, _owner.Calls); // the place is free again, so somebody is called
+        Assert.Equal(2, _owner.Calls); // the backlog is idle again, so the writer is woken
     }
 
     [Fact]
@@ -100,7 +102,7 @@ public sealed class FanOutLendingTests
         Assert.Equal(0, Lend(Later * 2));
     }
 
-    /// <summary>A datum is published and, if that is allowed, written by its sender.</summary>
+    /// <summary>Publishes a message and tries to write it inline.</summary>
     private bool TryWrite(TimeSpan now)
     {
         Publish();

@@ -4,7 +4,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>What a busy machine does once in some hundred times, made to happen: each task in turn gets its thread late.</summary>
+/// <summary>Reproduces rare scheduling races of a busy machine by delaying each task in turn.</summary>
 public sealed class LateThreadTests : IDisposable
 {
     private readonly StreamWorld _world = new();
@@ -39,7 +39,7 @@ public sealed class LateThreadTests : IDisposable
             _world.Discovery.StartAsync(configure: options => options with { Scheduler = scheduler, LoggerFactory = _log }, gossip: static _ => null);
     });
 
-    /// <summary>Runs tasks in the simulation, and one of them later than all that do not wait for it.</summary>
+    /// <summary>Runs tasks on the simulation scheduler and delays one of them until all independent tasks have run.</summary>
     private sealed class LateScheduler(SimulationScheduler simulation) : TaskScheduler
     {
         private int _before = -1;
@@ -48,7 +48,7 @@ public sealed class LateThreadTests : IDisposable
 
         public override int MaximumConcurrencyLevel => 1;
 
-        /// <summary>Chooses the task that comes after so many others.</summary>
+        /// <summary>Selects the task to delay: the one queued after <paramref name="before"/> others.</summary>
         public void HoldBack(int before) => _before = before;
 
         protected override void QueueTask(Task task)

@@ -19,7 +19,7 @@ public sealed class ManyStreamsTests : IDisposable
         Produce(host);
         await _world.SyncAsync(host, node);
         var consumers = Consume(node);
-        await _world.UntilAsync(() => consumers.All(c => c.IsOnline), 0.2, "all are online"); // before anybody tries again
+        await _world.UntilAsync(() => consumers.All(c => c.IsOnline), 0.2, "all are online"); // before the first retry
     });
 
     [Theory]
@@ -37,7 +37,7 @@ public sealed class ManyStreamsTests : IDisposable
         Assert.DoesNotContain(consumers, c => c.IsOnline);
         host = await _world.StartAsync(key: key);
         Produce(host);
-        await host.SyncWithAsync(node.Local.Address); // it comes by itself
+        await host.SyncWithAsync(node.Local.Address); // the restarted host initiates contact
         await _world.UntilAsync(() => consumers.All(c => c.IsOnline), 5, "all are online again");
     });
 

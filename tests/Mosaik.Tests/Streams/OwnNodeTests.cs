@@ -7,7 +7,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>A producer and a consumer on one node meet where the consumer asks for it, without the network, under the rules of all others.</summary>
+/// <summary>With IncludeOwnNode, a consumer subscribes to a producer on the same node. No network is used, and the usual rules apply.</summary>
 public sealed class OwnNodeTests : IDisposable
 {
     private static readonly StreamId Stream = "tests.own";

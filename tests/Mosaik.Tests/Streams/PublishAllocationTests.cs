@@ -14,7 +14,7 @@ public sealed class PublishAllocationTests
     [InlineData(1, 100), InlineData(3, 100), InlineData(200, 100), InlineData(2, 5000)]
     public void Encoding_publishing_waking_and_handing_over_allocate_nothing(int subscriptions, int size)
     {
-        var frames = new FramePool(ArrayPool<byte>.Create()); // its own: tests that run beside it cannot drain it
+        var frames = new FramePool(ArrayPool<byte>.Create()); // a private pool, which concurrent tests cannot drain
         var core = new FanOutCore(64, 1 << 20, LagPolicy.Disconnect, Timeout.InfiniteTimeSpan);
         var backlogs = Enumerable.Range(0, subscriptions).Select(_ => core.Add(new Owner())).ToArray();
         var payload = new byte[size];
@@ -67,8 +67,8 @@ public sealed class PublishAllocationTests
 
             async Task<long> RoundAsync()
             {
-                // The first ones are written at once, where the in-memory transport allocates; another one wakes the
-                // writer, which the scheduler of the test cannot do for nothing.
+                // Not measured: the first messages are written inline, where the in-memory transport allocates, and the next wakes the
+                // writer, where the test scheduler allocates.
                 for (var i = -FirstDatums; i < 0; i++)
                     pair.Producer.TrySend(i);
                 var before = GC.GetAllocatedBytesForCurrentThread();

@@ -5,9 +5,7 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>
-/// When a consumer comes back after each end (docs/protocol/streams.md#reconnecting), at the middle of the spread.
-/// </summary>
+/// <summary>Tests the reconnect delay for each close reason, without jitter (docs/protocol/streams.md#reconnecting).</summary>
 public sealed class ReconnectCoreTests
 {
     private readonly TestBackoff _backoff = new();

@@ -2,7 +2,7 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>When rules are looked at again.</summary>
+/// <summary>Tests when access rules are reevaluated.</summary>
 public sealed class ReevaluationCoreTests
 {
     private readonly ReevaluationCore<string> _core = new();
@@ -27,7 +27,7 @@ public sealed class ReevaluationCoreTests
         Assert.Equal(["a"], Due(5));
         Assert.Empty(Due(5));
         _core.Mark("a");
-        _core.OnEvaluated("a", Seconds(6), false, null); // settled by another cause
+        _core.OnEvaluated("a", Seconds(6), false, null); // an evaluation for another reason clears the mark
         Assert.Empty(Due(6));
         _core.Mark("a");
         Assert.Equal(["a"], Due(6));

@@ -6,7 +6,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>The handles as a user sees them.</summary>
+/// <summary>Tests the public API of producers and consumers.</summary>
 public sealed class StreamApiTests : IDisposable
 {
     private readonly StreamWorld _world = new();
@@ -95,7 +95,7 @@ public sealed class StreamApiTests : IDisposable
         Assert.Throws<ChannelClosedException>(() => producer.Clone());
         Assert.False(await producer.WaitToWriteAsync());
         Assert.False(producer.TryComplete());
-        producer.Reevaluate(); // nobody is there to be judged
+        producer.Reevaluate(); // has no effect after disposal
     });
 
     [Fact]

@@ -7,7 +7,7 @@ using Mosaik.Tests.Discovery;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Criteria between nodes, and what becomes of datums that nobody wants.</summary>
+/// <summary>Tests filtering by criteria between nodes, and the handling of undelivered messages.</summary>
 public sealed class StreamCriteriaTests : IDisposable
 {
     private static readonly StreamId Stream = "tests.prices";
@@ -39,7 +39,7 @@ public sealed class StreamCriteriaTests : IDisposable
         await _world.DelayAsync(1);
         Assert.Equal((0, 0), (eth.Count, high.Count));
 
-        // What is not wanted was not even sent.
+        // The producer filtered the messages before sending.
         Assert.Equal(50, eth.Producers[0].Datums);
         var atProducer = producer.Consumers.Single(c => c.ConsumerId == nodes[2].Local.Id);
         Assert.Equal(50, atProducer.Datums);
@@ -118,7 +118,7 @@ public sealed class StreamCriteriaTests : IDisposable
             [.. "crit"u8, 1, 0xff, 0xff, 0xff, 0xff, 0x0f],
             [.. "crit"u8, 1, 17, .. new byte[200]],
             [.. Criteria.Default.WhereEqual("Symbol", "x").Encoded.Span, .. new byte[3000]],
-            Criteria.Default.WhereEqual("Symbol", 77UL).Encoded.ToArray(), // no string
+            Criteria.Default.WhereEqual("Symbol", 77UL).Encoded.ToArray(), // not a string
         ];
         foreach (var extension in hostile)
         {

@@ -4,7 +4,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>What arrives, and in which order, between whole nodes.</summary>
+/// <summary>Tests delivery and ordering between complete nodes.</summary>
 public sealed class StreamDeliveryTests : IDisposable
 {
     private readonly StreamWorld _world = new();
@@ -211,7 +211,7 @@ public sealed class StreamDeliveryTests : IDisposable
 
     private static IEnumerable<long> Numbers(int from, int count) => Enumerable.Range(from, count).Select(i => (long)i);
 
-    /// <summary>Bytes as they are; may fail to encode.</summary>
+    /// <summary>A pass-through codec that can be made to fail when encoding.</summary>
     private sealed class RawCodec : IDatumCodec<byte[]>
     {
         public bool Fails { get; set; }

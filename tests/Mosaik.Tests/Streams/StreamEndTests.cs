@@ -8,8 +8,8 @@ using Mosaik.Tests.Networking;
 namespace Mosaik.Tests.Streams;
 
 /// <summary>
-/// How streams end: with everything delivered, also to consumers that hang up when the entry changes, or with a word about
-/// what was lost.
+/// Tests closing streams: accepted messages are delivered, even to consumers that disconnect when the peer entry changes, or the loss is
+/// logged.
 /// </summary>
 public sealed class StreamEndTests : IDisposable
 {
@@ -34,7 +34,7 @@ public sealed class StreamEndTests : IDisposable
         for (var i = 0; i < 20; i++)
             await producer.WriteAsync(new byte[1000]);
 
-        // A consumer of Rust hangs up once it hears that the stream or the node is gone.
+        // A Rust consumer disconnects as soon as it learns that the stream or the node is gone.
         var closing = isWholeNode ? node.DisposeAsync().AsTask() : producer.DisposeAsync().AsTask();
         await _world.DelayAsync(1);
         Assert.False(closing.IsCompleted);
@@ -133,8 +133,8 @@ public sealed class StreamEndTests : IDisposable
         Assert.Equal(Stream, consumer.StreamId);
         await _world.SyncAsync(nodes);
         await _world.WithinAsync(consumer.When.Subscribed().WaitAsync());
-        Assert.False(consumer.IsOnline); // as the definition says
-        Assert.Equal(WireNames.Of<int>(), nodes[0].Streams.Produce<int>(null).StreamId); // settings, as ever
+        Assert.False(consumer.IsOnline); // the definition requires two producers
+        Assert.Equal(WireNames.Of<int>(), nodes[0].Streams.Produce<int>(null).StreamId); // null selects the options overload
     });
 
     [Fact]

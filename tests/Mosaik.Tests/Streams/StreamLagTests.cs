@@ -6,7 +6,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>A consumer that does not read, next to one that does.</summary>
+/// <summary>Tests the lag policies with one stalled and one healthy consumer.</summary>
 public sealed class StreamLagTests : IDisposable
 {
     private const int Large = 100_000;
@@ -35,7 +35,7 @@ public sealed class StreamLagTests : IDisposable
         Assert.Equal(1, _log.Lines.Count(l => l.Id == 3003));
         Assert.True(producer.IsOnline);
 
-        // It comes back by itself, and what it did receive is in order and without a gap.
+        // The stalled consumer reconnects automatically, and the messages that it received are in order without gaps.
         var taken = new List<int>();
         while (stalled.TryRead(out var item) || taken.Count == 0 || !stalled.IsOnline)
         {
@@ -134,7 +134,7 @@ public sealed class StreamLagTests : IDisposable
         Assert.False(pair.Producer.IsOnline);
         Assert.Equal(CloseCode.TooSlow, channel.CloseReason);
         await _world.DelayAsync(60);
-        Assert.False(write.IsCompleted); // it was not accepted into the void
+        Assert.False(write.IsCompleted); // the write is not accepted without a consumer
         var third = await _world.StartAsync();
         var healthy = third.Streams.Consume<byte[]>();
         await _world.SyncAsync(pair.ProducerNode, third);
@@ -158,7 +158,7 @@ public sealed class StreamLagTests : IDisposable
         Assert.True(pair.Producer.IsOnline);
         Assert.Contains(writes, w => !w.IsCompleted);
         await _world.DelayAsync(4.5);
-        Assert.False(pair.Producer.IsOnline); // it has accepted nothing for five seconds
+        Assert.False(pair.Producer.IsOnline); // the consumer has read nothing for five seconds
     });
 
     [Fact]
@@ -244,7 +244,7 @@ public sealed class StreamLagTests : IDisposable
                     self.EnableMeasurementEvents(instrument);
             },
         };
-        var thread = Environment.CurrentManagedThreadId; // other tests run in other threads, and worlds have one each
+        var thread = Environment.CurrentManagedThreadId; // each simulation has one thread, so this excludes concurrent tests
         listener.SetMeasurementEventCallback<long>((_, value, _, _) =>
         {
             if (Environment.CurrentManagedThreadId == thread)
@@ -275,7 +275,7 @@ public sealed class StreamLagTests : IDisposable
 
     private static int Number(byte[] datum) => datum[0];
 
-    /// <summary>So that nobody comes back by itself within the test.</summary>
+    /// <summary>Prevents automatic reconnects during the test.</summary>
     private sealed class Never : IBackoff
     {
         public TimeSpan? NextDelay(TimeSpan now, Quic.RandomSource random) => TimeSpan.FromHours(1);

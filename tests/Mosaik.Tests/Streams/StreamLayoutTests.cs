@@ -6,7 +6,10 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Producers and consumers of different releases either understand each other, or the consumer refuses by name.</summary>
+/// <summary>
+/// Tests schema evolution: message types of different releases are either compatible, or the consumer rejects the stream and names the
+/// mismatched member.
+/// </summary>
 public sealed class StreamLayoutTests : IDisposable
 {
     private static readonly StreamId Stream = "tests.layouts";

@@ -6,7 +6,7 @@ using Mosaik.Tests.Discovery;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Ends, retries and many, of which Rust has no tests.</summary>
+/// <summary>Tests shutdown, retries and scale, which Rust's tests do not cover.</summary>
 public sealed class StreamLifetimeTests : IDisposable
 {
     private readonly StreamWorld _world = new();
@@ -20,7 +20,7 @@ public sealed class StreamLifetimeTests : IDisposable
         for (var i = 0; i < 1000; i++)
         {
             var node = await _world.StartAsync();
-            StreamId stream = $"run {i}"; // nobody tells of those that have left: their streams must not be looked for
+            StreamId stream = $"run {i}"; // without gossip, departed nodes stay in the catalog, so each run needs a new stream id
             await using var consumer = consumerNode.Streams.Consume(new ConsumerOptions<long> { StreamId = stream });
             var producer = node.Streams.Produce(new ProducerOptions<long> { StreamId = stream });
             await consumerNode.Discovery.FeedAsync(node.Discovery.Me);
@@ -52,7 +52,7 @@ public sealed class StreamLifetimeTests : IDisposable
 
         var channel = Assert.Single(consumer.Producers);
         await _world.DelayAsync(0.1);
-        await raw.IntroduceAsync(node); // the news of the withdrawal is faster than what was sent before it
+        await raw.IntroduceAsync(node); // the withdrawal overtakes messages in flight
         await _world.DelayAsync(0.2);
         await stream.WriteAsync(RawPeer.Frame("\x04last"u8));
         Assert.Equal("last", await _world.WithinAsync(consumer.ReadAsync()));
@@ -96,7 +96,7 @@ public sealed class StreamLifetimeTests : IDisposable
         await _world.DelayAsync(0.1);
         await raw.IntroduceAsync(node);
         await _world.DelayAsync(1);
-        Assert.Single(consumer.Producers); // what it has accepted may still come
+        Assert.Single(consumer.Producers); // accepted messages may still arrive
         await _world.WithinAsync(consumer.DisposeAsync(), 0.5);
     });
 
@@ -197,7 +197,7 @@ public sealed class StreamLifetimeTests : IDisposable
         var before = _world.Now;
         channel ??= consumer.Producers.First(c => c.ProducerId == raws[0].Id);
         await (await raws[0].AcceptAsync()).Connection.CloseAsync(CloseCode.TooSlow, "");
-        Assert.InRange((_world.Now - before).TotalSeconds, 4, 6); // the slow one: three delays were granted
+        Assert.InRange((_world.Now - before).TotalSeconds, 4, 6); // the slow schedule, after the backoff's three delays
         Assert.Equal(2, made.Count); // one for each receiver
         Assert.DoesNotContain(consumer.Producers, c => c.ProducerId == raws[0].Id);
     });
@@ -227,7 +227,7 @@ public sealed class StreamLifetimeTests : IDisposable
         var before = _world.Discovery.Scheduler.Steps;
         await _world.DelayAsync(20);
         var idle = _world.Discovery.Scheduler.Steps - before;
-        Assert.InRange(idle, 1, 200); // keep-alives of the connection, and nothing of ours
+        Assert.InRange(idle, 1, 200); // only the connection's keep-alives
         await pair.Producer.DisposeAsync();
         foreach (var wait in waits)
             await Assert.ThrowsAsync<System.Threading.Channels.ChannelClosedException>(() => wait);

@@ -8,7 +8,7 @@ using Mosaik.Tests.Networking;
 namespace Mosaik.Tests.Streams;
 
 /// <summary>
-/// One bad datum costs one datum, a pause costs nothing within its limit, and what does get lost is told to the application.
+/// A bad message loses only itself, a pause within the read-ahead limit loses nothing, and every loss is reported to the application.
 /// </summary>
 public sealed class StreamLossTests : IDisposable
 {
@@ -80,10 +80,10 @@ public sealed class StreamLossTests : IDisposable
         await _world.TakeAsync(consumer, 1050);
         await _world.DelayAsync(5);
         var waiting = consumer.Count;
-        Assert.InRange(waiting, 1050, 1100); // it has read on
+        Assert.InRange(waiting, 1050, 1100); // read-ahead has resumed
         await node.DisposeAsync();
         Assert.Equal(waiting, (await _world.DrainAsync(consumer)).Count);
-        await writing; // into buffers on the way
+        await writing; // the rest fits into the transport's buffers
     });
 
     [Fact]

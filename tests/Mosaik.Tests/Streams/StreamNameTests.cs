@@ -4,7 +4,7 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Streams named after a type that Rust calls otherwise: they are listed and looked for by both ids.</summary>
+/// <summary>A stream whose message type has a different name in Rust is advertised and looked up under both ids.</summary>
 public sealed class StreamNameTests : IDisposable
 {
     private static readonly StreamId Own = "System::Collections::Generic::IList<i32>";
@@ -34,7 +34,7 @@ public sealed class StreamNameTests : IDisposable
         Assert.Equal(Sorted(Own, InRust), Listed(node));
         var raw = new RawStreamPeer(_world);
         await raw.IntroduceAsync(node);
-        await raw.SubscribeAsync(node, Own); // which compares the id of the answer
+        await raw.SubscribeAsync(node, Own); // also verifies the id in the response
         await raw.SubscribeAsync(node, InRust);
         await producer.DisposeAsync();
         Assert.Empty(Listed(node));
@@ -52,7 +52,7 @@ public sealed class StreamNameTests : IDisposable
         await bytes.WriteAsync(RawStreamPeer.Handshake(_world.Id, InRust));
         await _world.WithinAsync(consumer.When.Subscribed().WaitAsync());
 
-        // It lists the other id too, then that alone: the subscription goes on.
+        // The subscription survives when the producer lists both ids, and then only the other id.
         foreach (var listed in (StreamId[][])[[InRust, Own], [Own]])
         {
             await _world.DelayAsync(1);

@@ -7,7 +7,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>A consumer against a producer that breaks the rules, byte by byte.</summary>
+/// <summary>Tests a consumer against a scripted producer that violates the protocol.</summary>
 public sealed class StreamProducerPeerTests : IDisposable
 {
     private static readonly StreamId Stream = "tests.stream";

@@ -7,9 +7,8 @@ using Mosaik.Testing;
 namespace Mosaik.Tests.Streams;
 
 /// <summary>
-/// Random worlds of one seed each: producers that crash and return, partitions, latency, loss, slow readers; whatever
-/// happens, datums arrive in order and once, queues keep their bounds, no wait is left behind, and everybody is connected
-/// again in the end.
+/// Seeded random scenarios with producer restarts, partitions, latency, loss and slow readers. Messages must arrive in order without
+/// duplicates, queues must stay bounded, all waits must complete, and all pairs must reconnect.
 /// </summary>
 public sealed class StreamPropertyTests
 {
@@ -25,7 +24,7 @@ public sealed class StreamPropertyTests
         world.Run(() => new Scenario(world, seed).RunAsync());
     }
 
-    /// <summary>One datum: who sent it, in which life, and its number in that life.</summary>
+    /// <summary>Identifies a message by its producer, the producer's generation and its sequence number.</summary>
     private readonly record struct Sent(int Producer, int Life, int Number);
 
     private sealed class Scenario(StreamWorld world, ulong seed)
@@ -79,7 +78,7 @@ public sealed class StreamPropertyTests
                 await producer.DisposeAsync();
             foreach (var consumer in _consumers)
                 await consumer.DisposeAsync();
-            await Task.WhenAll(_tasks).WaitAsync(TimeSpan.FromSeconds(10), world.Time); // no wait is left behind
+            await Task.WhenAll(_tasks).WaitAsync(TimeSpan.FromSeconds(10), world.Time); // every wait must complete
             Check();
         }
 
@@ -118,7 +117,7 @@ public sealed class StreamPropertyTests
                 new ProducerOptions<int[]> { BufferSize = 4, Lagging = _policy, StallTimeout = TimeSpan.FromSeconds(5) });
         }
 
-        /// <summary>A sync may join one that began into a cut and fails with it; the next one then does not.</summary>
+        /// <summary>Syncs all nodes, with retries: a sync may join one that started during a partition and share its failure.</summary>
         private async Task SyncAsync()
         {
             for (var attempt = 0; ; attempt++)
@@ -150,7 +149,7 @@ public sealed class StreamPropertyTests
             }
             catch (System.Threading.Channels.ChannelClosedException)
             {
-                // The end, or its node has crashed.
+                // The test has finished, or the producer's node has crashed.
             }
         }
 
@@ -173,7 +172,7 @@ public sealed class StreamPropertyTests
         private bool AllConnected() => _consumers.All(c => c.Producers.Count(p => p.IsConnected) == Producers)
             && _producers.All(p => p.Consumers.Count(c => c.IsConnected) == _consumers.Length);
 
-        /// <summary>Per producer and life the numbers only rise, and an older life never comes back.</summary>
+        /// <summary>Checks that each producer's messages are strictly ordered by generation and number.</summary>
         private void Check()
         {
             foreach (var received in _received)

@@ -6,7 +6,7 @@ using Mosaik.Tests.Discovery;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Subscriptions that break and come back: nothing twice, order kept.</summary>
+/// <summary>Tests that subscriptions reconnect without duplicates or reordering.</summary>
 public sealed class StreamReconnectTests : IDisposable
 {
     private readonly StreamWorld _world = new();
@@ -21,7 +21,7 @@ public sealed class StreamReconnectTests : IDisposable
         await pair.Producer.WriteAsync(1);
         Assert.Equal([1], await _world.TakeAsync(pair.Consumer, 1));
         _world.Cut(pair.ProducerNode, pair.ConsumerNode);
-        await pair.Producer.WriteAsync(2); // lost: the connection will be given up
+        await pair.Producer.WriteAsync(2); // lost when the connection times out
         await _world.UntilAsync(() => !pair.Consumer.IsOnline && !pair.Producer.IsOnline, 35, "both sides notice");
         Assert.Equal(ChannelState.Connecting, channel.State);
         Assert.Null(channel.Uptime);
@@ -67,7 +67,7 @@ public sealed class StreamReconnectTests : IDisposable
         _world.Transports.Crash(StreamWorld.HostOf(first));
         await _world.DelayAsync(2);
 
-        // The consumer has heard nothing yet: the new process' entry tells it.
+        // The consumer has not noticed the crash. It learns of it from the new process's entry.
         Assert.True(consumer.IsOnline);
         var second = await _world.StartAsync(key: key);
         producer = second.Streams.Produce<string>();
@@ -111,7 +111,7 @@ public sealed class StreamReconnectTests : IDisposable
     public void A_producer_that_begins_a_new_run_is_left_unless_it_answers(bool isPlain, bool answers, bool stays) => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
-        var raw = new RawStreamPeer(_world) { IsPlain = isPlain }; // those of Rust begin one as new processes only
+        var raw = new RawStreamPeer(_world) { IsPlain = isPlain }; // for a Rust node, a new run always means a new process
         StreamId stream = "runs";
         var consumer = node.Streams.Consume(new ConsumerOptions<byte> { StreamId = stream });
         await raw.IntroduceAsync(node, stream);
@@ -181,14 +181,14 @@ public sealed class StreamReconnectTests : IDisposable
         var consumer = node.Streams.Consume(new ConsumerOptions<string> { StreamId = stream });
         await raw.IntroduceAsync(node, stream);
 
-        // A first failure starts the time after which the backoff is exhausted.
+        // The first failure starts the backoff's elapsed-time limit.
         await (await raw.AcceptAsync()).Connection.CloseAsync(CloseCode.None, "");
         var (connection, bytes) = await raw.AcceptAsync();
         await bytes.WriteAsync(RawStreamPeer.Handshake(_world.Id, stream));
         for (var i = 0; i < 30; i++)
         {
             await _world.DelayAsync(100);
-            await raw.IntroduceAsync(node, stream); // it lives: entries of silent peers are forgotten after five minutes
+            await raw.IntroduceAsync(node, stream); // refreshes the entry, which would expire after five minutes
         }
 
         await connection.CloseAsync(CloseCode.None, "");

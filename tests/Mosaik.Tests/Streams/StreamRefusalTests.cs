@@ -7,7 +7,7 @@ using Mosaik.Tests.Discovery;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Who is let in, and what the others are told, with raw and with real consumers.</summary>
+/// <summary>Tests admission and the close codes of rejections, with scripted and real consumers.</summary>
 public sealed class StreamRefusalTests : IDisposable
 {
     private static readonly StreamId Stream = "tests.stream";
@@ -104,7 +104,7 @@ public sealed class StreamRefusalTests : IDisposable
         var other = new RawStreamPeer(_world, "other");
         await other.IntroduceAsync(node);
 
-        // Who is subscribed is not being checked any more.
+        // Established subscriptions do not count toward the handshake limit.
         for (var i = 0; i <= StreamsAcceptor.MaxConcurrentHandshakes / 2; i++)
         {
             await raw.SubscribeAsync(node, Stream);
@@ -114,13 +114,13 @@ public sealed class StreamRefusalTests : IDisposable
         var third = new RawStreamPeer(_world, "third");
         await third.IntroduceAsync(node);
         await Task.WhenAll(Enumerable.Range(0, StreamsAcceptor.MaxConcurrentHandshakes).Select(
-            i => (i % 3 == 0 ? raw : i % 3 == 1 ? other : third).OpenAsync(node))); // and say nothing
+            i => (i % 3 == 0 ? raw : i % 3 == 1 ? other : third).OpenAsync(node))); // these callers send nothing
         await _world.DelayAsync(3);
         var fourth = new RawStreamPeer(_world, "fourth");
         await fourth.IntroduceAsync(node);
         var before = _world.Now;
         await fourth.SubscribeAsync(node, Stream);
-        Assert.InRange((_world.Now - before).TotalSeconds, 1.5, 2.1); // when the silent ones were sent away
+        Assert.InRange((_world.Now - before).TotalSeconds, 1.5, 2.1); // admitted once the silent callers time out
     });
 
     [Fact]
@@ -155,7 +155,7 @@ public sealed class StreamRefusalTests : IDisposable
         await _world.UntilAsync(() => other.Producers.Count == 0, 3, "the refusal has arrived");
         Assert.Equal(nodes[1].Local.Id, Assert.Single(producer.Consumers).ConsumerId);
 
-        // Its own entry changes: it tries again soon, and is let in once the producer has the new entry.
+        // A change of the consumer's entry triggers a retry, which succeeds once the producer has the new entry.
         nodes[2].Discovery.AddTags("trusted");
         await _world.SyncAsync(nodes);
         await _world.WithinAsync(producer.When.Subscribed().AtLeast(2).WaitAsync(), 8);

@@ -7,7 +7,7 @@ using Mosaik.Tests.Streams.Conformance;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Rules for peers while they are connected: entries, tickets, distance.</summary>
+/// <summary>Tests that access rules are reevaluated for connected peers when entries, tickets or round-trip times change.</summary>
 public sealed class StreamRuleTests : IDisposable
 {
     private readonly StreamWorld _world = new();
@@ -30,7 +30,7 @@ public sealed class StreamRuleTests : IDisposable
 
         nodes[1].Discovery.AddTags("trusted");
         await nodes[0].Discovery.FeedAsync(nodes[1].Discovery.Me);
-        await _world.WithinAsync(consumer.When.Subscribed().WaitAsync(), 0.5); // 10403, then a change of ours: at once
+        await _world.WithinAsync(consumer.When.Subscribed().WaitAsync(), 0.5); // after 10403, a local entry change triggers an immediate retry
         await producer.WriteAsync("x");
         Assert.Equal(["x"], await _world.TakeAsync(consumer, 1));
     });
@@ -81,7 +81,7 @@ public sealed class StreamRuleTests : IDisposable
         var channel = consumer.Producers[0];
         subscribes = false;
         await _world.DelayAsync(30);
-        Assert.True(producer.IsOnline); // nobody has looked
+        Assert.True(producer.IsOnline); // not reevaluated yet
         consumer.Reevaluate();
         await _world.WithinAsync(producer.When.Offline().WaitAsync(), 0.1);
         Assert.Equal(CloseCode.Cancelled, channel.CloseReason);
@@ -108,7 +108,7 @@ public sealed class StreamRuleTests : IDisposable
         Assert.Equal(atConsumer ? CloseCode.Cancelled : CloseCode.NotAllowed, channel.CloseReason);
         await _world.WithinAsync(producer.When.Offline().WaitAsync(), 0.1);
 
-        // A fresh one opens the door again.
+        // A new ticket restores access.
         var bearer = nodes[atConsumer ? 0 : 1];
         bearer.Discovery.ReplaceTicket(jwt.Issue(bearer.Local.Id, _world.Time.GetUtcNow().AddHours(1)));
         await _world.SyncAsync(nodes);
@@ -133,7 +133,7 @@ public sealed class StreamRuleTests : IDisposable
         Assert.Same(channel, Assert.Single(consumer.Producers));
         Assert.InRange(channel.Uptime!.Value.TotalSeconds, 249, 300);
 
-        // Nothing is asked while nothing changes.
+        // The validator is not called while nothing changes.
         var asked = jwt.Asked;
         await _world.DelayAsync(50);
         Assert.Equal(asked, jwt.Asked);
@@ -240,14 +240,14 @@ public sealed class StreamRuleTests : IDisposable
         for (var i = 0; i < 30; i++)
         {
             await _world.DelayAsync(0.1);
-            await raw.IntroduceAsync(node, "refusing"); // only the version is another one
+            await raw.IntroduceAsync(node, "refusing"); // only the version changes
         }
 
         var (connection, _) = await raw.AcceptAsync();
         Assert.InRange((_world.Now - refused).TotalSeconds, 3.9, 6.1); // the slow schedule
         await connection.CloseAsync(CloseCode.NotAllowed, "");
         refused = _world.Now;
-        await raw.IntroduceAsync(node, "refusing", "another"); // it says something new
+        await raw.IntroduceAsync(node, "refusing", "another"); // the content changes
         await raw.AcceptAsync(0.5);
         Assert.InRange((_world.Now - refused).TotalSeconds, 0, 0.3);
     });

@@ -4,7 +4,7 @@ using Mosaik.Streams.Driver;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>Who has to wait, seen from outside, and the contracts of writer and reader.</summary>
+/// <summary>Tests backpressure through the public API, and the channel writer and reader contracts.</summary>
 public sealed class StreamSendTests : IDisposable
 {
     private const int Large = 100_000;
@@ -34,9 +34,7 @@ public sealed class StreamSendTests : IDisposable
         Assert.Equal(SendResult.Closed, producer.TrySend([5]));
     });
 
-    /// <summary>
-    /// Sends until there is no room: some datums are written by their sender and take none, the next one fills it.
-    /// </summary>
+    /// <summary>Sends until the buffer is full. The first few messages are written inline and do not occupy it.</summary>
     private static int Fill(Producer<byte[]> producer)
     {
         var accepted = 0;
@@ -73,8 +71,8 @@ public sealed class StreamSendTests : IDisposable
             await _world.DelayAsync(0.1);
         }
 
-        // Nothing moves any more, for ever, and the connection lives on.
-        var written = pair.Producer.Consumers[0].Datums; // counted before the hand-over: the last one is still being written
+        // The stream is now stalled indefinitely, but the connection stays open.
+        var written = pair.Producer.Consumers[0].Datums; // includes the last message, which is still being written
         Assert.Equal(written - 1 + bufferSize, accepted);
         await _world.DelayAsync(120);
         Assert.True(pair.Producer.IsOnline);
@@ -265,7 +263,7 @@ public sealed class StreamSendTests : IDisposable
             }
             catch (OperationCanceledException)
             {
-                // The end.
+                // The test has finished.
             }
         }
     });
@@ -286,7 +284,7 @@ public sealed class StreamSendTests : IDisposable
         Assert.False(fifth.IsCompleted);
         line.CompleteAll();
         Assert.True(fifth.IsCompleted);
-        Assert.NotSame(fifth, line.WaitFor(5)); // a wait that has ended is not joined
+        Assert.NotSame(fifth, line.WaitFor(5)); // a completed wait is not reused
     }
 
     [Fact]
@@ -303,7 +301,7 @@ public sealed class StreamSendTests : IDisposable
         Assert.True(pair.Consumer.CanCount);
     });
 
-    /// <summary>A pair whose consumer does not read, full up to the brim, and some writes that wait.</summary>
+    /// <summary>Creates a pair whose consumer does not read, fills all buffers, and starts <paramref name="count"/> pending writes.</summary>
     private async Task<(StreamWorld.Pair<byte[]> Pair, Task[] Waiting)> StalledAsync(int count = 1, TimeSpan? stall = null)
     {
         _world.Transports.StreamWindow = 50_000;

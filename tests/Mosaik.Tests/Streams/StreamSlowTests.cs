@@ -7,9 +7,7 @@ using Mosaik.Tests.Discovery;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>
-/// Consumers that take little, but steadily, behind windows as they are in use: flow control shows it only after a while.
-/// </summary>
+/// <summary>Tests slow but steady consumers with realistic window sizes, at which flow control reveals their progress only late.</summary>
 public sealed class StreamSlowTests : IDisposable
 {
     private const int Size = 1000;
@@ -23,7 +21,7 @@ public sealed class StreamSlowTests : IDisposable
     [InlineData(LagPolicy.Disconnect), InlineData(LagPolicy.Skip), InlineData(LagPolicy.SlowProducer)]
     public void Who_takes_twenty_small_datums_a_second_keeps_its_connection_and_gets_everything(LagPolicy policy) => _world.Run(async () =>
     {
-        const int Count = 2500; // more than the buffers on the way take
+        const int Count = 2500; // more than all intermediate buffers hold
         var pair = await _world.PairAsync(
             new ProducerOptions<byte[]> { BufferSize = 16, Lagging = policy }, new ConsumerOptions<byte[]> { QueueSize = 16 });
         var (atConsumer, atProducer) = (pair.Consumer.Producers[0], pair.Producer.Consumers[0]);
@@ -59,7 +57,7 @@ public sealed class StreamSlowTests : IDisposable
 
         await _world.DelayAsync(4.8); // 0.1 s have passed
         var stillThere = atProducer.State;
-        await _world.DelayAsync(1); // that the last datum was taken may be told a second later
+        await _world.DelayAsync(1); // the last progress report may be a second late
         Assert.Equal((ChannelState.Connected, CloseCode.TooSlow), (stillThere, atProducer.CloseReason));
         Assert.False(writing.IsCompleted);
     });
@@ -118,7 +116,7 @@ public sealed class StreamSlowTests : IDisposable
         var heard = 0;
         var hearing = HearAsync();
 
-        // While the application keeps up there is nothing to say.
+        // No progress is reported while the application keeps up.
         for (var i = 0; i < 30; i++)
         {
             await bytes.WriteAsync(RawPeer.Frame([1]));
@@ -153,7 +151,7 @@ public sealed class StreamSlowTests : IDisposable
             }
             catch (TransportException)
             {
-                // The end.
+                // The connection closed.
             }
         }
     });

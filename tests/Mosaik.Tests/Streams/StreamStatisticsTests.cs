@@ -94,7 +94,7 @@ public sealed class StreamStatisticsTests : IDisposable
                     self.EnableMeasurementEvents(instrument);
             },
         };
-        var thread = Environment.CurrentManagedThreadId; // worlds of other tests run in threads of their own
+        var thread = Environment.CurrentManagedThreadId; // each simulation has one thread, so this excludes concurrent tests
         listener.SetMeasurementEventCallback<long>((instrument, value, tags, _) =>
         {
             if (Environment.CurrentManagedThreadId != thread)

@@ -7,7 +7,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>What a program is told about its streams is true, comes in time, and names things as the program does.</summary>
+/// <summary>Tests that stream conditions, logs and errors are accurate and timely, and use the application's stream names.</summary>
 public sealed class StreamTellingTests : IDisposable
 {
     private const string Name = "tests.telling";
@@ -155,7 +155,7 @@ public sealed class StreamTellingTests : IDisposable
         await producer.WriteAsync(1);
         await bytes.WriteAsync(RawPeer.Frame([]));
         clock.IsArmed = true;
-        await _world.WithinAsync(producer.DisposeAsync()); // the word of the consumer comes while it drains
+        await _world.WithinAsync(producer.DisposeAsync()); // the consumer's progress report arrives during the drain
         Assert.False(clock.IsArmed);
         await _world.WithinAsync(connection.WaitClosedAsync());
     });
@@ -176,7 +176,7 @@ public sealed class StreamTellingTests : IDisposable
         Assert.False(clock.IsArmed);
     });
 
-    /// <summary>Throws once, in a method of this name: what nobody has foreseen.</summary>
+    /// <summary>Injects an unexpected exception: once armed, throws on the first call from the named method.</summary>
     private sealed class FailingClock(TimeProvider inner, string method) : ForwardingClock(inner)
     {
         public bool IsArmed { get; set; }

@@ -4,7 +4,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Tests.Streams;
 
-/// <summary>What only several threads can do to each other, with whole nodes in real time.</summary>
+/// <summary>Tests races between real threads, with complete nodes in real time.</summary>
 public sealed class StreamThreadsTests : IAsyncLifetime
 {
     private static readonly TimeSpan Patience = BusyMachine.Patience;
@@ -17,7 +17,7 @@ public sealed class StreamThreadsTests : IAsyncLifetime
     [Fact]
     public async Task An_entry_that_comes_while_the_rules_look_at_the_one_before_is_judged_too()
     {
-        // Keep-alives, which are judged as well, stay away.
+        // Suppress keep-alives, which would also trigger a reevaluation.
         var quiet = new DiscoveryOptions { AnnounceInterval = TimeSpan.FromMinutes(2) };
         var (home, slow, other) =
             (await _nodes.StartAsync(quiet), await _nodes.StartAsync(quiet), await _nodes.StartAsync(quiet));
@@ -46,7 +46,7 @@ public sealed class StreamThreadsTests : IAsyncLifetime
         await home.Discovery.FeedAsync(slow.Discovery.Me);
         other.Discovery.AddTags("seen");
         await home.Discovery.FeedAsync(other.Discovery.Me);
-        await told.Task.WaitAsync(Patience); // so the news of the one before it has been taken as well
+        await told.Task.WaitAsync(Patience); // implies that the earlier update of the slow node was processed too
         goOn.Set();
         await channel.Disconnected.WaitAsync(Patience);
         Assert.Equal(CloseCode.NotAllowed, channel.CloseReason);

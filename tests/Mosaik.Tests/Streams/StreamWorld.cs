@@ -46,7 +46,7 @@ internal sealed class StreamWorld : IDisposable
                 LoggerFactory = log,
                 BindAddresses = at is null ? [] : [at],
             },
-            gossip: _ => null); // the test says when a node learns of another
+            gossip: _ => null); // without gossip, the test controls when nodes discover each other
 
     public async Task<Network[]> StartManyAsync(int count)
     {
@@ -64,14 +64,14 @@ internal sealed class StreamWorld : IDisposable
     public Task UntilAsync(Func<bool> condition, double seconds, string what) =>
         _world.UntilAsync(condition, TimeSpan.FromSeconds(seconds), what);
 
-    /// <summary>A task must end within some time of the world.</summary>
+    /// <summary>Awaits a task with a timeout in virtual time.</summary>
     public Task<T> WithinAsync<T>(ValueTask<T> task, double seconds = 3) =>
         task.AsTask().WaitAsync(TimeSpan.FromSeconds(seconds), Time);
 
     public Task WithinAsync(ValueTask task, double seconds = 3) =>
         task.AsTask().WaitAsync(TimeSpan.FromSeconds(seconds), Time);
 
-    /// <summary>The next datums, each within some seconds.</summary>
+    /// <summary>Reads the next <paramref name="count"/> messages, with a timeout for each.</summary>
     public async Task<List<T>> TakeAsync<T>(Consumer<T> consumer, int count, double seconds = 5)
     {
         var taken = new List<T>();
@@ -85,7 +85,7 @@ internal sealed class StreamWorld : IDisposable
         return taken;
     }
 
-    /// <summary>What is left until the consumer ends.</summary>
+    /// <summary>Reads all remaining messages until the consumer completes.</summary>
     public async Task<List<T>> DrainAsync<T>(Consumer<T> consumer, double seconds = 5)
     {
         var taken = new List<T>();
@@ -95,7 +95,7 @@ internal sealed class StreamWorld : IDisposable
         return taken;
     }
 
-    /// <summary>Two nodes, a producer, a consumer, subscribed.</summary>
+    /// <summary>Starts two nodes with a producer and a consumer, and waits for the subscription.</summary>
     public async Task<Pair<T>> PairAsync<T>(
         ProducerOptions<T>? producing = null, ConsumerOptions<T>? consuming = null, StreamsOptions? streams = null)
     {
@@ -110,12 +110,11 @@ internal sealed class StreamWorld : IDisposable
 
     public static IPAddress HostOf(Network node) => node.Local.Endpoint.LocalAddresses[0].Address;
 
-    /// <summary>Cuts two nodes off from each other.</summary>
     public void Cut(Network a, Network b) => Transports.Links.Partition([HostOf(a)], [HostOf(b)]);
 
     internal sealed class Pair<T>
     {
-        public Network ProducerNode { get; init; } = null!; // set by the world
+        public Network ProducerNode { get; init; } = null!; // set by PairAsync
 
         public Network ConsumerNode { get; init; } = null!; // as above
 
@@ -140,12 +139,12 @@ internal sealed class RawStreamPeer
 
     public PeerId Id => _peer.Key.PeerId;
 
-    /// <summary>Whether it is taken for a node of Rust.</summary>
+    /// <summary>Whether the peer's entry looks like that of a Rust node.</summary>
     public bool IsPlain { get; init; } = true;
 
     public IPAddress Host => _peer.Transport.LocalEndPoints[0].Address;
 
-    /// <summary>What it says of itself from now on is of a later start.</summary>
+    /// <summary>Gives subsequent entries a new start time, as after a restart.</summary>
     public void BeginRun() => _startedAtMs = null;
 
     /// <summary>Puts the peer into a node's catalog, as a producer of some streams.</summary>
@@ -176,7 +175,7 @@ internal sealed class RawStreamPeer
         return (connection, bytes);
     }
 
-    /// <summary>Sends bytes on a new connection and tells how it ended.</summary>
+    /// <summary>Sends bytes on a new connection and returns the node's close code.</summary>
     public async Task<CloseCode?> SendAsync(Network node, byte[] bytes, double seconds = 20)
     {
         var (connection, stream) = await OpenAsync(node);

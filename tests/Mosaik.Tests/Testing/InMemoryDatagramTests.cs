@@ -5,7 +5,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Testing;
 
-/// <summary>UDP in memory: faults happen as often as asked for.</summary>
+/// <summary>Tests the in-memory UDP network and its fault rates.</summary>
 public sealed class InMemoryDatagramTests : IDisposable
 {
     private readonly SimulationScheduler _world = new();

@@ -5,7 +5,7 @@ using Mosaik.Tests.Groups;
 
 namespace Mosaik.Tests.Testing;
 
-/// <summary>The world that users write their tests in, used as its page shows it.</summary>
+/// <summary>Tests the public simulation API as its documentation uses it.</summary>
 public sealed class SimulatedWorldTests
 {
     [Theory]
@@ -112,7 +112,7 @@ public sealed class SimulatedWorldTests
         });
     }
 
-    /// <summary>When the test was over in the time of its world.</summary>
+    /// <summary>Runs a partition and crash scenario, and returns the virtual time at which it finished.</summary>
     private static DateTimeOffset Play(ulong seed)
     {
         using var world = new SimulatedWorld(seed);

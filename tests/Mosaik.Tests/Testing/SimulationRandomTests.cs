@@ -2,7 +2,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Testing;
 
-/// <summary>Randomness that is a contract: seeds are kept in tests and reports.</summary>
+/// <summary>The random sequences must never change, because tests and reports record seeds.</summary>
 public sealed class SimulationRandomTests
 {
     [Fact]

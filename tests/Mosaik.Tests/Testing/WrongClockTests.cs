@@ -5,7 +5,7 @@ using CounterGroup = Mosaik.Groups.Group<Mosaik.Tests.Groups.CounterCommand, Mos
 
 namespace Mosaik.Tests.Testing;
 
-/// <summary>A host of the world whose clock is wrong.</summary>
+/// <summary>Tests simulated nodes with a wrong wall clock.</summary>
 public sealed class WrongClockTests : IDisposable
 {
     private readonly SimulatedWorld _world = new();
@@ -31,7 +31,7 @@ public sealed class WrongClockTests : IDisposable
         clock.Days = days;
         await _world.DelayAsync(TimeSpan.FromMinutes(10));
         await leader.ExecuteAsync(GroupWorld.Increment(7));
-        Assert.Equal(members == 2, leader.IsLeader); // of two, nobody can tell who is wrong
+        Assert.Equal(members == 2, leader.IsLeader); // with two members, neither can tell which clock is wrong
 
         var late = await JoinAsync(null, options);
         await _world.DelayAsync(TimeSpan.FromMinutes(2));

@@ -12,7 +12,7 @@ using static Mosaik.Tests.Tickets.Tokens;
 
 namespace Mosaik.Tests.Tickets;
 
-/// <summary>Keys of a provider, which is played by a server on loopback.</summary>
+/// <summary>Tests fetching signing keys from a fake identity provider on loopback.</summary>
 public sealed class IdentityProviderTests
 {
     [Fact]
@@ -34,7 +34,7 @@ public sealed class IdentityProviderTests
         Assert.Equal("RS256", Assert.Single(provider.Keys).Algorithm);
         Assert.Null(validator.Judge(oldToken));
 
-        // Tokens of an unknown key do not make it ask before the time has come.
+        // Tokens with an unknown key do not trigger a refresh before the minimum interval.
         server.Status = 503;
         for (var i = 0; i < 20; i++)
             Assert.NotNull(validator.Judge(newToken));
@@ -103,7 +103,7 @@ public sealed class IdentityProviderTests
 
         public Uri Issuer { get; }
 
-        /// <summary>One that asks no proxy of the machine.</summary>
+        /// <summary>A client that ignores the machine's proxy settings.</summary>
         public HttpClient Client { get; } = new(new SocketsHttpHandler { UseProxy = false });
 
         public string Page { get; init; } = "{'issuer':'SELF','jwks_uri':'SELF/keys'}";
@@ -134,7 +134,7 @@ public sealed class IdentityProviderTests
                 }
                 catch (IOException)
                 {
-                    // The client has had enough.
+                    // The client closed the connection early.
                 }
             }
         }

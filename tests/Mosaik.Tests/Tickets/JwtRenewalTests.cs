@@ -9,7 +9,7 @@ using static Mosaik.Tests.Protocols.ProtocolWorld;
 
 namespace Mosaik.Tests.Tickets;
 
-/// <summary>Tokens on running nodes.</summary>
+/// <summary>Tests JWT validation and renewal on running nodes.</summary>
 public sealed class JwtRenewalTests
 {
     [Fact]

@@ -7,7 +7,7 @@ using static Mosaik.Tests.Tickets.Tokens;
 
 namespace Mosaik.Tests.Tickets;
 
-/// <summary>Quotes and their tickets. No hardware has made these quotes: they follow the published layout.</summary>
+/// <summary>Tests TDX attestation quotes and their tickets. The quotes are synthetic and follow the published layout.</summary>
 public sealed class TdxTests
 {
     private static readonly DateTimeOffset Time = DateTimeOffset.FromUnixTimeSeconds(Now);

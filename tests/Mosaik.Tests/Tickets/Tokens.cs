@@ -9,7 +9,7 @@ using Mosaik.Tickets;
 
 namespace Mosaik.Tests.Tickets;
 
-/// <summary>A node, a secret, a time, and tokens that are made without the code under test.</summary>
+/// <summary>Shared fixtures: a peer entry, a secret, a fixed time, and tokens built independently of the code under test.</summary>
 internal static class Tokens
 {
     public const long Now = 1_767_323_045;
@@ -29,7 +29,7 @@ internal static class Tokens
 
     public static string Text(this JsonElement json, string name) => json.GetProperty(name).GetString()!;
 
-    /// <summary>Quotes are written as apostrophes, the node as NODE, and times as <c>@-5</c> for five seconds ago.</summary>
+    /// <summary>Signs a token. In the claims, ' stands for a double quote, NODE for the node id, and <c>@-5</c> for five seconds ago.</summary>
     public static string Sign(string claims, string header = "{'alg':'HS256'}")
     {
         claims = string.Concat(claims.Replace("NODE", Node.Id.ToString()).Split('@').Select(static (part, i) => i == 0 ? part : Timed(part)));
@@ -39,7 +39,7 @@ internal static class Tokens
 
     public static string Part(string json) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(json.Replace('\'', '"')));
 
-    /// <summary>Why a token is refused; null if it is not.</summary>
+    /// <summary>Returns why a token is rejected, or null if it is valid.</summary>
     public static string? Judge(this JwtValidator validator, string token, PeerEntry? node = null)
     {
         var bytes = Encoding.UTF8.GetBytes(token);

@@ -2,7 +2,7 @@ using Mosaik.Discovery.Gossip.Protocol;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>The order of entries by their age, and that what is gone leaves nothing behind.</summary>
+/// <summary>Tests that entries are ordered by age and that removed entries free their slots.</summary>
 public sealed class AgedMapTests
 {
     private readonly AgedMap<int, string> _map = new();

@@ -158,7 +158,7 @@ public sealed class GossipCodecTests
         {
             var bytes = vector.Hex("bytes");
             if (bytes.Length < GossipCodec.PrefixLength)
-                continue; // a clean end of the stream: the driver's tests have it
+                continue; // a clean end of stream, covered by the driver tests
             Assert.True(GossipCodec.TryDecode(bytes.AsSpan(GossipCodec.PrefixLength), out var message), vector.Text("name"));
             var expected = vector.Text("name") switch
             {

@@ -14,7 +14,9 @@ namespace Mosaik.Tests.Discovery.Gossip;
 
 public sealed class GossipConnectionTests
 {
-    /// <summary>Two nodes leave together: the connection ends before the goodbye is written, and who leaves waits for what follows it.</summary>
+    /// <summary>
+    /// When two nodes leave together, the connection can close before Disconnect is written. The leaving node's wait must still complete.
+    /// </summary>
     [Fact]
     public void What_stands_behind_a_message_that_cannot_be_sent_is_over() => GossipWorld.Run(async world =>
     {
@@ -34,7 +36,7 @@ public sealed class GossipConnectionTests
         await run;
     });
 
-    /// <summary>A connection that has ended, of which those who wait for its end have not heard yet.</summary>
+    /// <summary>A closed connection whose WaitClosedAsync has not completed yet.</summary>
     private sealed class EndedTransport(PeerId peer, TaskScheduler scheduler) : ITransportConnection
     {
         public Completion<TransportCloseInfo> Closed { get; } = new(scheduler);

@@ -5,7 +5,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>Several topics over the same connections, and whatever strangers may send.</summary>
+/// <summary>Tests multiple topics on shared connections, and arbitrary messages from unknown peers.</summary>
 public sealed class GossipCoreTests
 {
     private const char Me = 'M';
@@ -116,7 +116,7 @@ public sealed class GossipCoreTests
     {
         var peer = Peers.Of(random.NextBelow(40));
         if (peer == Peers.Of(Me))
-            return; // nobody else can prove our id
+            return; // no peer can authenticate with the local id
         switch (random.NextBelow(12))
         {
             case 0:

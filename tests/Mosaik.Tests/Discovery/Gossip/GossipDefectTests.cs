@@ -8,12 +8,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>Defects of iroh-gossip that live in its driver and must not come back here, and hostile peers.</summary>
+/// <summary>Regression tests for defects of the iroh-gossip driver, and tests with hostile peers.</summary>
 public sealed class GossipDefectTests
 {
     private static TopicId Topic => GossipWorld.Topic;
 
-    /// <summary>A node asks a peer to let it in that accepts nothing yet.</summary>
+    /// <summary>Starts a node that joins through a peer that does not accept connections yet.</summary>
     private static async Task<(GossipNode Node, RawGossipPeer Peer, IGossipTopic Topic)> DialSilentPeerAsync(GossipWorld world)
     {
         var node = await world.StartAsync();
@@ -55,7 +55,7 @@ public sealed class GossipDefectTests
         await topic.WithdrawJoinsAsync([peer.Id]);
         peer.Accept();
         await world.UntilAsync(() => peer.Count<JoinMessage>() == 1, "the Join of the other topic");
-        await topic.WithdrawJoinsAsync([peer.Id]); // it is connected, and nothing waits
+        await topic.WithdrawJoinsAsync([peer.Id]); // the peer is connected and no join is pending
         await world.DelayAsync(1);
         Assert.Equal(1, peer.Count<JoinMessage>());
         Assert.Null(Assert.Single(peer.Connections).CloseInfo);
@@ -296,7 +296,7 @@ public sealed class GossipDefectTests
 
         Assert.Equal([false, false, false, true, true, true, true], peer.Connections.Select(static c => c.CloseInfo is null));
         Assert.Equal([new GossipEvent.NeighborUp(peer.Id)], reader.Drain());
-        // The superseded ones are read: their streams are open, so they stay.
+        // Superseded connections stay open while their streams are open.
         await world.DelayAsync(600);
         Assert.Equal(4, peer.Connections.Count(static c => c.CloseInfo is null));
     });

@@ -3,7 +3,7 @@ using Mosaik.Discovery;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>Far apart, whole nodes send about as many payloads as are needed: their timers follow the round trip.</summary>
+/// <summary>On high-latency links, nodes send few redundant payloads, because gossip timers scale with the round-trip time.</summary>
 public sealed class GossipDistanceTests : IMeterFactory
 {
     private const int Nodes = 12;

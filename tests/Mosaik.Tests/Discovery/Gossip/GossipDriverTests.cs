@@ -138,7 +138,7 @@ public sealed class GossipDriverTests
         await Assert.ThrowsAsync<ObjectDisposedException>(
             async () => await readers[1].Topic.BroadcastAsync(Bytes("x"), GossipScope.Swarm));
 
-        // Late subscribers are told of the neighbors that are there.
+        // A late subscriber receives NeighborUp for the existing neighbors.
         var late = await nodes[1].Driver.SubscribeAsync(Topic, []);
         Assert.Equal(new GossipEvent.NeighborUp(nodes[0].Id), await new TopicReader(world, late).NextAsync());
         readers[1].Topic.Events.Dispose();
@@ -166,7 +166,7 @@ public sealed class GossipDriverTests
             Assert.Equal($"{i}", await readers[1 - i].NextTextAsync());
         }
 
-        // Of two connections the one that nobody sends over is closed after a while, and nobody notices.
+        // The unused duplicate connection is eventually closed without a NeighborDown event.
         await world.DelayAsync(300);
         await readers[0].Topic.BroadcastAsync(Bytes("later"), GossipScope.Swarm);
         Assert.Equal("later", await readers[1].NextTextAsync());
@@ -204,7 +204,7 @@ public sealed class GossipDriverTests
         Assert.Empty(peer.Heard);
         Assert.Null(connection.CloseInfo);
 
-        // Once there is a topic, the same stream serves it: it was read all the time.
+        // The stream stayed open, so it works as soon as the topic is subscribed.
         var topic = await node.Driver.SubscribeAsync(Topic, []);
         await RawGossipPeer.SendAsync(early, new JoinMessage(null));
         await world.UntilAsync(() => topic.Neighbors.Contains(peer.Id), "the neighbor");

@@ -9,7 +9,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>A node whose only part is gossip.</summary>
+/// <summary>A node with gossip as its only subsystem.</summary>
 internal sealed class GossipNode : ISubsystem
 {
     private readonly Network _network;

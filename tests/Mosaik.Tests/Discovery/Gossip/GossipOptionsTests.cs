@@ -6,7 +6,7 @@ using Mosaik.Networking;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>Settings that cannot work are named; messages are counted.</summary>
+/// <summary>Tests the validation of gossip options, and gossip metrics.</summary>
 public sealed class GossipOptionsTests
 {
     public static TheoryData<string, GossipOptions> Wrong => new()
@@ -79,7 +79,7 @@ public sealed class GossipOptionsTests
         });
     }
 
-    /// <summary>Values by instrument and labels; all have the network's label beside.</summary>
+    /// <summary>Collects values by instrument and tags. The network tag, which every measurement has, is omitted from the key.</summary>
     private sealed class Counters : IMeterFactory
     {
         private readonly MeterListener _listener = new();

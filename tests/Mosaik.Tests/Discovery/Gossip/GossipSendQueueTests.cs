@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>What leaves in one write, and when.</summary>
+/// <summary>Tests how outgoing messages are batched into writes.</summary>
 public sealed class GossipSendQueueTests
 {
     private const int Capacity = 8;

@@ -120,7 +120,7 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
     [Fact]
     public void Nothing_is_left_of_peers_that_come_and_go() => ForSeeds(3, seed =>
     {
-        // Over an hour: a hundred peers through a swarm of twenty.
+        // Churn: over about an hour, 100 peers pass through a swarm of 20.
         var world = new GossipSimulator(seed, upstreamExact: false);
         for (var i = 0; i < 20; i++)
             world.Join(i, i == 0 ? [] : [0]);
@@ -187,7 +187,10 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
             $"{name}, exact {upstreamExact}: LDH {ldhs.Min():F1} to {ldhs.Max():F1}, RMR {rmrs.Min():F3} to {rmrs.Max():F3}"));
     }
 
-    /// <summary>Rounds of broadcasts in which nobody may miss anything; their mean last hop and redundancy.</summary>
+    /// <summary>
+    /// Runs rounds of broadcasts that must reach every node. Returns the mean last delivery hop (LDH) and relative message redundancy
+    /// (RMR).
+    /// </summary>
     private static (double Ldh, double Rmr) Rounds(
         GossipSimulator world, int rounds, Func<GossipSimulator, PeerId[], PeerId[]> senders)
     {

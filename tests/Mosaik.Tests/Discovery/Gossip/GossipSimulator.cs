@@ -5,7 +5,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>Discrete events over the pure cores: one seed, one virtual clock, one latency per pair.</summary>
+/// <summary>A seeded discrete-event simulator for gossip cores, with a virtual clock and a fixed latency per pair of nodes.</summary>
 internal sealed class GossipSimulator
 {
     private static readonly TimeSpan Microsecond = TimeSpan.FromMicroseconds(1);
@@ -39,10 +39,10 @@ internal sealed class GossipSimulator
     /// <summary>The largest latency.</summary>
     public TimeSpan Trip => _longest;
 
-    /// <summary>What subscribers were told, in order.</summary>
+    /// <summary>The events emitted to subscribers, in order.</summary>
     public List<(PeerId At, GossipEvent Event)> Emitted { get; } = [];
 
-    /// <summary>Payload messages on their way.</summary>
+    /// <summary>The number of payload messages sent.</summary>
     public int Payloads { get; set; }
 
     public IEnumerable<PeerId> Alive => _nodes.Keys;
@@ -68,7 +68,7 @@ internal sealed class GossipSimulator
 
     public void Quit(int node) => Step(Peers.Of(node), core => core.Quit(Peers.Topic));
 
-    /// <summary>Ends a node at once; those who are connected notice after a while, dials to it fail after 1 s.</summary>
+    /// <summary>Crashes a node. Connected peers notice within <paramref name="noticedWithin"/>, and dials to it fail after 1 s.</summary>
     public void Kill(PeerId node, TimeSpan noticedWithin)
     {
         _nodes.Remove(node);
@@ -95,7 +95,7 @@ internal sealed class GossipSimulator
         Now = end;
     }
 
-    /// <summary>Whether the relations are symmetric: neighbors, and eager links.</summary>
+    /// <summary>Describes all one-sided neighbor relations and eager links.</summary>
     public string[] Asymmetries()
     {
         var found = new List<string>();
@@ -163,8 +163,8 @@ internal sealed class GossipSimulator
     }
 
     /// <summary>
-    /// The end of a connection says nothing when there is a newer one, as in the driver. The bounds for iroh-gossip's own rules
-    /// come from a model without that.
+    /// Like the driver, ignores a closed connection if there is a newer one. Upstream mode does not, because its thresholds come from a
+    /// model without this rule.
     /// </summary>
     private void OnDisconnected(PeerId node, PeerId from)
     {

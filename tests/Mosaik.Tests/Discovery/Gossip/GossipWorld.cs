@@ -13,7 +13,7 @@ internal sealed class GossipWorld : IDisposable
     private readonly List<RawGossipPeer> _raw = [];
     private readonly InMemoryDatagramNetwork? _datagrams;
 
-    /// <param name="seed">Everything follows from it.</param>
+    /// <param name="seed">The seed of all randomness.</param>
     /// <param name="quic">Conditions for real QUIC on datagrams in memory; null for the transport in memory.</param>
     public GossipWorld(ulong seed = 1, LinkConditions? quic = null)
     {
@@ -66,7 +66,7 @@ internal sealed class GossipWorld : IDisposable
         return node!;
     }
 
-    /// <summary>Nodes that know each other's addresses and have not met.</summary>
+    /// <summary>Starts nodes that know each other's addresses but are not connected.</summary>
     public async Task<GossipNode[]> StartAsync(int count)
     {
         var nodes = new GossipNode[count];
@@ -94,7 +94,7 @@ internal sealed class GossipWorld : IDisposable
         return peer;
     }
 
-    /// <summary>Waits for some time of the world.</summary>
+    /// <summary>Waits in virtual time.</summary>
     public async Task DelayAsync(double seconds) => await Task.Delay(TimeSpan.FromSeconds(seconds), Scheduler.TimeProvider);
 
     /// <summary>Waits until a condition holds, looking every 5 ms of virtual time.</summary>
@@ -124,7 +124,7 @@ internal sealed class GossipWorld : IDisposable
     }
 }
 
-/// <summary>Reads the events of a topic, each with a limit.</summary>
+/// <summary>Reads the events of a topic, with a timeout.</summary>
 internal sealed class TopicReader(GossipWorld world, IGossipTopic topic)
 {
     public IGossipTopic Topic => topic;
@@ -156,7 +156,7 @@ internal sealed class TopicReader(GossipWorld world, IGossipTopic topic)
     public async Task<string> NextTextAsync(double seconds = 10) =>
         System.Text.Encoding.UTF8.GetString((await NextAsync<GossipEvent.Received>(seconds)).Content.Span);
 
-    /// <summary>What has come so far.</summary>
+    /// <summary>Removes and returns all queued events.</summary>
     public List<GossipEvent> Drain()
     {
         var events = new List<GossipEvent>();

@@ -3,7 +3,7 @@ using Mosaik.Discovery.Gossip.Protocol;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>The membership, event by event: what comes in and what goes out.</summary>
+/// <summary>Tests HyParView membership by checking the effects of each input event.</summary>
 public sealed class HyParViewTraceTests
 {
     private const char Me = 'M';
@@ -209,7 +209,7 @@ public sealed class HyParViewTraceTests
         Assert.Empty(_core.Known);
         Assert.Empty(_core.Passive);
 
-        // Refused, so that nothing is left of it; evicted from a full reserve, and nothing is left of those either.
+        // No data is retained for a rejected peer, or for peers evicted from a full passive view.
         Activate("JKN");
         Receive('O', new NeighborMessage(NeighborPriority.Low, data));
         Assert.Empty(_core.Known);
@@ -249,7 +249,7 @@ public sealed class HyParViewTraceTests
     [Fact]
     public void A_neighbor_that_starts_anew_is_answered()
     {
-        Activate("JK"); // they owe us an answer
+        Activate("JK"); // their replies are pending
         Receive('J', new JoinMessage(null));
         Expect("Send(J, Neighbor High)", "Send(K, ForwardJoin{J, 6})");
         Receive('J', new NeighborMessage(NeighborPriority.High, null));
@@ -259,7 +259,7 @@ public sealed class HyParViewTraceTests
     [Fact]
     public void What_was_open_with_a_peer_ends_with_the_last_connection()
     {
-        Activate("ABCDE"); // all five owe us an answer
+        Activate("ABCDE"); // all five replies are pending
         Receive('F', new JoinMessage(null));
         var victim = Assert.Single(_core.Passive);
         _core.OnConnectionsEnded(victim);
@@ -267,7 +267,7 @@ public sealed class HyParViewTraceTests
         Assert.Empty(_core.AliveMarks);
         Assert.DoesNotContain(victim, _core.Pending);
         _effects.Clear();
-        _core.OnConnectionsEnded(Peers.Of('F')); // a neighbor without connections is none
+        _core.OnConnectionsEnded(Peers.Of('F')); // a neighbor without connections is dropped
         Expect("NeighborDown(F)", "DisconnectPeer(F)", $"Send({Peers.Name(victim)}, Neighbor Low)", $"Schedule(500 ms, {Peers.Name(victim)})");
     }
 
@@ -293,7 +293,7 @@ public sealed class HyParViewTraceTests
         _effects.Clear();
         Receive('A', new ShuffleReplyMessage([]));
         Assert.Contains(_effects.OfType<GossipEffect.Send>(), IsRequest);
-        Receive('A', new DisconnectMessage(IsAlive: false)); // the last neighbor: nobody refuses a request now
+        Receive('A', new DisconnectMessage(IsAlive: false)); // without neighbors, requests have high priority and cannot be rejected
         Assert.Contains(_effects.OfType<GossipEffect.Send>(), e => e.Message is NeighborMessage { Priority: NeighborPriority.High });
 
         static bool IsRequest(GossipEffect.Send send) => send.Message is NeighborMessage { Priority: NeighborPriority.Low };
@@ -304,9 +304,9 @@ public sealed class HyParViewTraceTests
     {
         var core = Make(capacity: 1);
         core.Receive(Peers.Of('J'), new JoinMessage(null));
-        core.Receive(Peers.Of('K'), new JoinMessage(null)); // there is room for one
+        core.Receive(Peers.Of('K'), new JoinMessage(null)); // evicts J
         _effects.Clear();
-        core.Receive(Peers.Of('J'), new NeighborMessage(NeighborPriority.High, null)); // and next it reads that it was dropped
+        core.Receive(Peers.Of('J'), new NeighborMessage(NeighborPriority.High, null)); // J's reply, sent before J received the Disconnect
         Expect("Send(J, ShuffleReply 2)", "Send(J, Disconnect alive)", "DisconnectPeer(J)", "DisconnectPeer(J)");
         Assert.Equal(["K"], Peers.Text(core.Active));
 
@@ -320,8 +320,8 @@ public sealed class HyParViewTraceTests
     {
         var core = Make(capacity: 1);
         core.Receive(Peers.Of('F'), new NeighborMessage(NeighborPriority.Low, null));
-        Expect("NeighborUp(F)", "Send(F, Neighbor Low)"); // which it need not answer
-        core.Receive(Peers.Of('K'), new JoinMessage(null)); // there is room for one
+        Expect("NeighborUp(F)", "Send(F, Neighbor Low)"); // F need not reply
+        core.Receive(Peers.Of('K'), new JoinMessage(null)); // evicts F
         Assert.Equal(["K"], Peers.Text(core.Active));
         _effects.Clear();
         core.Receive(Peers.Of('F'), new NeighborMessage(NeighborPriority.High, null));
@@ -336,7 +336,7 @@ public sealed class HyParViewTraceTests
         Expect("Send(P, Neighbor High)", "Send(F, Disconnect alive)", "DisconnectPeer(F)", "DisconnectPeer(F)");
         _core.OnBroadcastFrom(Peers.Of('F'));
         _core.OnBroadcastFrom(Peers.Of('A'));
-        _core.OnBroadcastFrom(Peers.Of('P')); // is about to answer
+        _core.OnBroadcastFrom(Peers.Of('P')); // P's reply is pending
         Expect();
         _core.OnTimer(new GossipTimer.DoShuffle());
         _effects.Clear();
@@ -366,7 +366,7 @@ public sealed class HyParViewTraceTests
         Expect("PeerDataSeen(J, 0001000a00000105)", "NeighborUp(J)", "Send(J, Neighbor High)");
         Receive('J', new NeighborMessage(NeighborPriority.High, data));
         Receive('J', new NeighborMessage(NeighborPriority.High, new PeerData([])));
-        Expect("Send(J, Neighbor High)"); // the first was the answer to ours
+        Expect("Send(J, Neighbor High)"); // the first Neighbor message was only a reply
         Receive('K', new JoinMessage(new PeerData(new byte[PeerData.MaxStored + 1])));
         Expect("Refuse(K, BadPeerData)", "NeighborUp(K)", "Send(K, Neighbor High)", "Send(J, ForwardJoin{K, 6})");
     }
@@ -396,7 +396,7 @@ public sealed class HyParViewTraceTests
             Assert.True(GossipCodec.MaySend(length, maxMessageSize), $"{send.Message.Kind} has {length} bytes");
             if (send.Message is ShuffleMessage { Nodes: var told } shuffle && shuffle.Origin == Peers.Of(Me))
             {
-                Assert.Equal(own, told[^1].Data); // ours is the last to be left out
+                Assert.Equal(own, told[^1].Data); // the local peer data is trimmed last
                 Assert.Equal(Peers.Of(Me), told[^1].Id);
                 shuffles++;
             }
@@ -425,7 +425,7 @@ public sealed class HyParViewTraceTests
         _effects.Clear();
     }
 
-    /// <summary>Puts peers in reserve without asking any of them.</summary>
+    /// <summary>Adds peers to the passive view without sending them requests.</summary>
     private void Reserve(string peers, char from)
     {
         Receive(from, new ShuffleMessage(Peers.Of(from), [.. peers.Select(c => Peers.Info(c))], 0));

@@ -3,7 +3,9 @@ using Mosaik.Discovery.Gossip.Protocol;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>What the nodes of a process share of payloads: the bytes, never a wrong id, and no more than two generations.</summary>
+/// <summary>
+/// Tests the process-wide payload cache: it shares identical bytes, never matches a wrong id, and holds at most two generations.
+/// </summary>
 public sealed class KnownPayloadsTests
 {
     [Fact]

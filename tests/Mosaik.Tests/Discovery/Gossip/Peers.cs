@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>Peers with short names, ascending in the order of their names, and effects as text.</summary>
+/// <summary>Provides peer ids that sort like their short names, and formats effects as strings.</summary>
 internal static class Peers
 {
     private static readonly PeerId[] Ascending =

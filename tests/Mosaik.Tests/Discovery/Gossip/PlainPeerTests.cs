@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>Memberships of nodes of this library and of peers that behave like iroh-gossip, message by message.</summary>
+/// <summary>Tests membership between this library's nodes and peers that emulate iroh-gossip, message by message.</summary>
 public sealed class PlainPeerTests
 {
     private readonly Dictionary<PeerId, GossipCore> _nodes = [];
@@ -20,7 +20,7 @@ public sealed class PlainPeerTests
         Join('N', 'R');
         Assert.Equal(["N", "R"], NeighborsOf('P'));
 
-        // On another port: the others still have the connection with its former life, and drop it with that.
+        // N restarts on another port. The others still have connections to its old process, and drop N when those close.
         Start('N', isPlain: false);
         Join('N', 'R');
         Assert.Equal(["P", "R"], NeighborsOf('N'));
@@ -29,10 +29,10 @@ public sealed class PlainPeerTests
         Deliver();
 
         Join('N', 'R');
-        Assert.Equal(["N", "R"], NeighborsOf('P')); // which takes in only who answers
+        Assert.Equal(["N", "R"], NeighborsOf('P')); // P adds only peers that reply
         Assert.Equal(["N", "P"], NeighborsOf('R'));
-        Assert.DoesNotContain(Peers.Of('N'), MembershipOf('P').Pending); // they do not answer a Join of somebody who owes
-        Assert.DoesNotContain(Peers.Of('N'), MembershipOf('R').Pending); // them an answer
+        Assert.DoesNotContain(Peers.Of('N'), MembershipOf('P').Pending); // iroh-gossip does not answer a Join from a peer
+        Assert.DoesNotContain(Peers.Of('N'), MembershipOf('R').Pending); // whose reply is pending
     }
 
     [Fact]
@@ -43,7 +43,7 @@ public sealed class PlainPeerTests
         var a = _nodes[Peers.Of('A')];
         a.Receive(Peers.Of('B'), Peers.Topic, new ForwardJoinMessage(Peers.Info('B'), 0), default);
         Collect(Peers.Of('A'));
-        a.OnPeerDisconnected(Peers.Of('B')); // so it takes the answer for a request
+        a.OnPeerDisconnected(Peers.Of('B')); // A now mistakes B's reply for a request
         Deliver();
         Assert.Equal(["B"], NeighborsOf('A'));
         Assert.Equal(["A"], NeighborsOf('B'));
@@ -67,7 +67,7 @@ public sealed class PlainPeerTests
 
     private string[] NeighborsOf(char name) => Peers.Text(MembershipOf(name).Active);
 
-    /// <summary>Delivers in order until nothing is under way; timers do not run.</summary>
+    /// <summary>Delivers messages in order until none is in flight. Timers do not run.</summary>
     private void Deliver()
     {
         foreach (var node in _nodes.Keys)

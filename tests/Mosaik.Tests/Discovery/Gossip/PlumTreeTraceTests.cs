@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>The broadcast, event by event: what comes in and what goes out; and its bounds.</summary>
+/// <summary>Tests PlumTree broadcast by checking the effects of each input event, and its memory limits.</summary>
 public sealed class PlumTreeTraceTests
 {
     private readonly List<GossipEffect> _effects = [];
@@ -90,7 +90,7 @@ public sealed class PlumTreeTraceTests
         Receive('C', payloads[0]);
         Expect("Send(C, Prune)");
 
-        // It has got everywhere by now: the next one decides, whatever its id.
+        // The earlier payloads have reached all nodes, so the next duplicate triggers a prune regardless of its id.
         _now += TimeSpan.FromSeconds(1);
         var next = Payload(0);
         Receive('C', next);
@@ -150,7 +150,7 @@ public sealed class PlumTreeTraceTests
         Timer(new GossipTimer.Dispatch());
         Expect("Send(B, IHave 2)");
 
-        _now += TimeSpan.FromMilliseconds(95); // as soon as the interval is over in any case
+        _now += TimeSpan.FromMilliseconds(95); // the dispatch interval now ends within the normal 5 ms delay
         Announce(4, "Schedule(5 ms, dispatch)");
 
         void Announce(byte content, params string[] scheduled)
@@ -192,7 +192,7 @@ public sealed class PlumTreeTraceTests
         Assert.Empty(_core.Lazy);
         Assert.Equal(0, _core.Missing);
 
-        // Somebody who announced and is no neighbor when the timer fires is not asked.
+        // A peer that is no longer a neighbor when the timer fires gets no Graft.
         var missing = Payload(0);
         Receive('B', IHave(missing, 0));
         _neighbors.Remove(Peers.Of('B'));

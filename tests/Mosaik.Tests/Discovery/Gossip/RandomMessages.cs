@@ -4,7 +4,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>Any message, from a seed.</summary>
+/// <summary>Generates random gossip messages.</summary>
 internal static class RandomMessages
 {
     public static GossipMessage Next(RandomSource random) => random.NextBelow(10) switch

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>A peer that says what a test wants, and keeps what it hears.</summary>
+/// <summary>A scripted gossip peer that records the messages it receives.</summary>
 internal sealed class RawGossipPeer(GossipWorld world, SecretKey key, ITransport transport)
 {
     public ITransport Transport => transport;
@@ -21,7 +21,7 @@ internal sealed class RawGossipPeer(GossipWorld world, SecretKey key, ITransport
     /// <summary>Messages in the order of arrival, with the connection they came over.</summary>
     public List<(ITransportConnection Connection, TopicId Topic, GossipMessage Message)> Heard { get; } = [];
 
-    /// <summary>Streams of the node that were finished.</summary>
+    /// <summary>The number of streams that the node has finished.</summary>
     public int Finished { get; private set; }
 
     public int Streams { get; private set; }
@@ -78,7 +78,7 @@ internal sealed class RawGossipPeer(GossipWorld world, SecretKey key, ITransport
         }
         catch (TransportException)
         {
-            // The world ends.
+            // The transport was disposed.
         }
     }
 
@@ -101,7 +101,7 @@ internal sealed class RawGossipPeer(GossipWorld world, SecretKey key, ITransport
         }
         catch (TransportException)
         {
-            // The connection ends.
+            // The connection closed.
         }
     }
 
@@ -136,7 +136,7 @@ internal sealed class RawGossipPeer(GossipWorld world, SecretKey key, ITransport
         }
         catch (TransportException)
         {
-            // The connection ends.
+            // The connection closed.
         }
     }
 }

@@ -2,7 +2,7 @@ using Mosaik.Discovery.Gossip.Protocol;
 
 namespace Mosaik.Tests.Discovery.Gossip;
 
-/// <summary>The memory of broadcasts, against a plain list of what it has to hold.</summary>
+/// <summary>Tests the cache of recent broadcasts against a list-based model.</summary>
 public sealed class RecentPayloadsTests
 {
     private static readonly TimeSpan PayloadAge = TimeSpan.FromSeconds(30);

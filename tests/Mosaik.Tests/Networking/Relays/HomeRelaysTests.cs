@@ -70,7 +70,7 @@ public sealed class HomeRelaysTests
         _homes.OnConnection("a", false);
         Assert.Equal(("b", 2), (_homes.Published, _homes.Chosen.Count));
         _homes.OnConnection("a", true);
-        Assert.Equal("b", _homes.Published); // peers need not learn a change for nothing
+        Assert.Equal("b", _homes.Published); // switching back would be a needless address change
     }
 
     private static TimeSpan? Ms(double? milliseconds) => milliseconds is { } known ? TimeSpan.FromMilliseconds(known) : null;

@@ -7,7 +7,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tests.Networking.Relays;
 
-/// <summary>Relays in memory under virtual time: each has a distance to everybody, and can be switched off and on.</summary>
+/// <summary>In-memory relays in virtual time. Each has a fixed latency and can be stopped and restarted.</summary>
 internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwork
 {
     private const int MaxWaiting = 256;
@@ -19,7 +19,7 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
     /// <summary>How long a connection takes to close.</summary>
     public TimeSpan Farewell { get; set; }
 
-    /// <summary>The port of STUN that relays name; null = none.</summary>
+    /// <summary>The STUN port that relays advertise, or null for none.</summary>
     public int? AddressPort { get; init; }
 
     /// <summary>Ids that were ever connected to a relay.</summary>
@@ -28,13 +28,13 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
     /// <summary>Datagrams a relay has forwarded.</summary>
     public long ForwardedBy(string url) => _relays[url].Forwarded;
 
-    /// <summary>Connections that nobody has closed.</summary>
+    /// <summary>The number of open connections to a relay.</summary>
     public int OpenTo(string url) => _relays[url].Connections.Count;
 
-    /// <summary>How often connections to a relay were told of another network.</summary>
+    /// <summary>The number of network-change notifications that a relay's connections received.</summary>
     public int DoubtsAbout(string url) => _relays[url].Doubts;
 
-    /// <summary>Starts a relay, again if there was one.</summary>
+    /// <summary>Starts or restarts a relay.</summary>
     public void Start(string url, double milliseconds = 5)
     {
         if (!_relays.TryGetValue(url, out var relay))
@@ -45,7 +45,7 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
             connection.Begin();
     }
 
-    /// <summary>Kills a relay: what is under way is lost.</summary>
+    /// <summary>Crashes a relay. Datagrams in flight are lost.</summary>
     public void Stop(string url)
     {
         _relays[url].IsUp = false;
@@ -56,7 +56,7 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
     public IRelayConnection Connect(string url, SecretKey identity, IRelayListener listener)
     {
         if (!_relays.TryGetValue(url, out var relay))
-            _relays[url] = relay = new Relay(); // nobody is there
+            _relays[url] = relay = new Relay(); // a relay that is down
         var connection = new Connection(this, relay, identity.PeerId, listener);
         relay.Connections.Add(connection);
         connection.Begin();

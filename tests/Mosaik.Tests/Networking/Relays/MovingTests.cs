@@ -22,7 +22,7 @@ public sealed class MovingTests
         Assert.IsType<TransportAddress.Ip>(server.Local.PathTo(client.Local.Id)); // both directions, or none
         var forwarded = world.Relays.ForwardedBy(First);
         await ChatAsync(world, link, seconds: 60);
-        Assert.InRange(world.Relays.ForwardedBy(First) - forwarded, 0, 60 / 5 * 4); // in reserve: a PING each way, and its answer
+        Assert.InRange(world.Relays.ForwardedBy(First) - forwarded, 0, 60 / 5 * 4); // the standby path carries only a PING and its ACK in each direction
     });
 
     [Fact]
@@ -86,7 +86,7 @@ public sealed class MovingTests
             book.Add(client.Local.Id, AddressSource.Explicit, client.Local.Address.Addresses, now));
         var (inside, outside) = (server.Local.Endpoint.LocalAddresses[0].Address, client.Local.Endpoint.LocalAddresses[0].Address);
         world.Net.Links.Heal();
-        world.Net.Links.Block(outside, inside); // until somebody inside has written there
+        world.Net.Links.Block(outside, inside); // a firewall: blocked until the server sends first
         world.Net.Tap = (from, to, _) =>
         {
             if (from.Address.Equals(inside) && to.Address.Equals(outside))
@@ -105,7 +105,7 @@ public sealed class MovingTests
         await using var link = await OpenAsync(client, server.Local.Address);
         await EchoAsync(link, "hello");
         await world.DelayAsync(30);
-        var own = Assert.Single(client.Local.Address.EndPoints); // nothing is changed on the way
+        var own = Assert.Single(client.Local.Address.EndPoints); // no address translation yet
         world.Rebind(1);
         await ChatAsync(world, link, seconds: 30);
         Assert.Equal(2, client.Local.Address.EndPoints.Count());
@@ -113,7 +113,7 @@ public sealed class MovingTests
         Assert.Contains(server.Local.PathTo(client.Local.Id), client.Local.Address.Addresses);
     });
 
-    /// <summary>A link between hosts that are cut off from each other, both at home at the first of two relays.</summary>
+    /// <summary>Runs a test on a relayed link between two partitioned hosts. Both use the first of two relays as their home relay.</summary>
     private static void InRelayedPair(Func<RelayWorld, Network, Network, Link, Task> body) => Run(async world =>
     {
         world.Relays.Start(First, milliseconds: 5);
@@ -127,7 +127,7 @@ public sealed class MovingTests
         await body(world, server, client, link);
     });
 
-    /// <summary>Messages there and back without a break: each must arrive, whatever happens to the path.</summary>
+    /// <summary>Echoes messages continuously. Each must arrive, even if the path changes.</summary>
     private static async Task ChatAsync(RelayWorld world, Link link, double seconds)
     {
         var end = world.Scheduler.Now + TimeSpan.FromSeconds(seconds);

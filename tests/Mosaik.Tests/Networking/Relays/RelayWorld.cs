@@ -37,7 +37,7 @@ internal sealed class RelayWorld : IDisposable
         Assert.Equal(0, world.Scheduler.PendingTimers); // nothing is left behind
     }
 
-    /// <summary>A node that answers; each has a host of its own.</summary>
+    /// <summary>Starts an echo node on a new host.</summary>
     public ValueTask<Network> StartServerAsync(RelayMode relays, bool relayOnly = false) =>
         Network.StartAsync(App, Options(relays, relayOnly), n => [new EchoSubsystem(n)], default);
 
@@ -47,12 +47,12 @@ internal sealed class RelayWorld : IDisposable
     /// <summary>No datagram passes between the hosts any more.</summary>
     public void CutHosts() => Net.Links.Partition([_hosts[0].Address], [_hosts[1].Address]);
 
-    /// <summary>The router in front of a host shows it under another port.</summary>
+    /// <summary>Simulates a NAT rebinding, which changes the host's external port.</summary>
     public void Rebind(int host) => _hosts[host].Rebind();
 
     public async Task DelayAsync(double seconds) => await Task.Delay(TimeSpan.FromSeconds(seconds), Scheduler.TimeProvider);
 
-    /// <summary>Sends a text there and back on a link.</summary>
+    /// <summary>Sends a string and asserts that it is echoed.</summary>
     public static async Task EchoAsync(Link link, string text)
     {
         await link.SendRawAsync(System.Text.Encoding.UTF8.GetBytes(text));

@@ -61,7 +61,7 @@ public sealed class RelayedNodesTests
             await EchoAsync(link, "hello");
         Assert.Equal(2, world.Relays.OpenTo(Second));
         await world.DelayAsync(70);
-        Assert.Equal(1, world.Relays.OpenTo(Second)); // the server is at home there
+        Assert.Equal(1, world.Relays.OpenTo(Second)); // it is the server's home relay
         Assert.DoesNotContain(server.Local.Id, world.Relays.VisitorsOf(First));
     });
 
@@ -87,11 +87,11 @@ public sealed class RelayedNodesTests
         world.CutHosts();
         var address = server.Local.Address;
         Assert.Equal([First], address.Relays);
-        await world.DelayAsync(1); // the second connection stands
+        await world.DelayAsync(1); // lets the standby relay connect
         world.Relays.Stop(First);
         Assert.Equal([Second], server.Local.Address.Relays);
 
-        // Who knows the old address only reaches it, too.
+        // A peer that knows only the old address can still connect.
         await using var link = await OpenAsync(client, address);
         await EchoAsync(link, "hello");
     });

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Networking.Routers;
 
-/// <summary>docs/protocol/routers.md#port-guessing</summary>
+/// <summary>Tests port guessing for NAT traversal (docs/protocol/routers.md#port-guessing).</summary>
 public sealed class GuessingTests
 {
     private static readonly PeerId[] Ids = [.. Enumerable.Range(0, 3).Select(static i => SecretKey.FromText($"{i}").PeerId).Order()];

@@ -7,7 +7,9 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Networking.Routers;
 
-/// <summary>A router without sockets that speaks one protocol, or none, and the core that asks it.</summary>
+/// <summary>
+/// A fake router that supports one port-mapping protocol, or none, together with the <see cref="PortMappingCore"/> under test.
+/// </summary>
 internal sealed class MappingRouter(string? protocol)
 {
     public static MappingTarget Place { get; } = new(IPAddress.Parse("192.168.1.1"), IPEndPoint.Parse("192.168.1.2:4433"), IPAddress.Parse("203.0.113.7"));
@@ -18,10 +20,10 @@ internal sealed class MappingRouter(string? protocol)
 
     public IPAddress Address { get; set; } = Place.ObservedAddress;
 
-    /// <summary>What it grants at most, in seconds.</summary>
+    /// <summary>The longest lease that the router grants, in seconds.</summary>
     public uint Lifetime { get; set; } = 7200;
 
-    /// <summary>A port that is somebody else's.</summary>
+    /// <summary>A port that is already mapped to another host.</summary>
     public int Taken { get; set; }
 
     /// <summary>The ports that it forwards.</summary>
@@ -29,12 +31,12 @@ internal sealed class MappingRouter(string? protocol)
 
     public List<RouterRequest> Asked { get; } = [];
 
-    /// <summary>What happens to its answers on their way.</summary>
+    /// <summary>Transforms each response before delivery.</summary>
     public Func<byte[], byte[]> Change { get; set; } = static bytes => bytes;
 
     public TimeSpan Now { get; private set; }
 
-    /// <summary>Answers until the core has no question.</summary>
+    /// <summary>Answers requests until the core has no more.</summary>
     public void Exchange()
     {
         for (var count = 0; Core.GetRequest(Now) is { } question; count++)
@@ -53,7 +55,7 @@ internal sealed class MappingRouter(string? protocol)
         }
     }
 
-    /// <summary>Goes on to the next attempt, and returns the pause before it.</summary>
+    /// <summary>Advances to the next attempt, runs it, and returns the delay before it.</summary>
     public TimeSpan Next()
     {
         var pause = Core.NextAttempt - Now;
@@ -116,7 +118,7 @@ internal sealed class MappingRouter(string? protocol)
 
         if (question.Url.PathAndQuery != "/ip?a=1&b=2")
             return (200, "<NewExternalIPAddress>0.0.0.0</NewExternalIPAddress>");
-        var call = XDocument.Parse(question.Body).Root!.Elements().Elements().Single(); // parsed, so it has one
+        var call = XDocument.Parse(question.Body).Root!.Elements().Elements().Single(); // a parsed document has a root
         Assert.Equal($"\"{call.Name.NamespaceName}#{call.Name.LocalName}\"", question.Action);
         var port = (int?)call.Element("NewExternalPort") ?? -1;
         switch (call.Name.LocalName)

@@ -5,7 +5,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Networking.Routers;
 
-/// <summary>docs/protocol/routers.md#port-mapping. Nothing here has a socket; tests/hosts has a real router.</summary>
+/// <summary>Tests port mapping without sockets (docs/protocol/routers.md#port-mapping). tests/hosts uses a real router.</summary>
 public sealed class PortMappingTests
 {
     public static TheoryData<string> Protocols => ["PCP", "NAT-PMP", "UPnP"];
@@ -18,10 +18,10 @@ public sealed class PortMappingTests
         var mapped = new IPEndPoint(router.Address, Assert.Single(router.Ports));
         Assert.Equal((mapped, protocol), (router.Core.Mapped, router.Core.Outcome));
 
-        router.Ports.Clear();   // it has restarted
+        router.Ports.Clear();   // the router has restarted
         var before = router.Now;
         Assert.Equal(PortMappingCore.Lifetime / 2, router.Next());
-        Assert.Equal(before + (PortMappingCore.Lifetime / 2), router.Now);  // nothing was asked in vain
+        Assert.Equal(before + (PortMappingCore.Lifetime / 2), router.Now);  // no request timed out
         Assert.Equal((mapped, mapped.Port), (router.Core.Mapped, Assert.Single(router.Ports)));
 
         router.Core.Leave();

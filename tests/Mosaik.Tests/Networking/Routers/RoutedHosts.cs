@@ -5,23 +5,23 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Networking.Routers;
 
-/// <summary>How a router chooses the port at which it shows a socket.</summary>
+/// <summary>How a NAT assigns external ports.</summary>
 public enum Ports
 {
-    /// <summary>That of the socket, to everybody.</summary>
+    /// <summary>The socket's own port, for all destinations.</summary>
     Kept,
 
-    /// <summary>Another one, the same to everybody.</summary>
+    /// <summary>One random port, for all destinations.</summary>
     Changed,
 
-    /// <summary>One for each destination, by chance.</summary>
+    /// <summary>A random port per destination.</summary>
     Drawn,
 
-    /// <summary>One for each destination, the next that is free.</summary>
+    /// <summary>The next free port per destination.</summary>
     Counted,
 }
 
-/// <summary>Hosts behind routers that let in whom a port has written to, and a server of STUN outside. Under virtual time.</summary>
+/// <summary>Simulates hosts behind port-restricted NATs, and a public STUN server, in virtual time.</summary>
 internal sealed class RoutedHosts(SimulationScheduler scheduler, RandomSource random)
 {
     private static readonly TimeSpan Local = TimeSpan.FromMilliseconds(1), Far = TimeSpan.FromMilliseconds(10);
@@ -97,12 +97,12 @@ internal sealed class RoutedHosts(SimulationScheduler scheduler, RandomSource ra
 
         public IPAddress Address => address;
 
-        /// <summary>Whether what is sent to its own address from inside comes back in.</summary>
+        /// <summary>Whether datagrams from inside to the NAT's external address are looped back.</summary>
         public bool Hairpins { get; set; }
 
         public bool KeepsHostsApart { get; set; }
 
-        /// <summary>Its table: who may come in at a port, and where that leads.</summary>
+        /// <summary>The NAT table: maps an external port and a permitted remote endpoint to the internal endpoint.</summary>
         public Dictionary<(int Port, IPEndPoint Remote), IPEndPoint> Ways { get; } = [];
 
         public IPEndPoint Translate(IPEndPoint inside, IPEndPoint to, RandomSource random)

@@ -11,7 +11,9 @@ using static Mosaik.Tests.Networking.Relays.RelayWorld;
 
 namespace Mosaik.Tests.Networking.Routers;
 
-/// <summary>Nodes with real QUIC behind routers of all kinds, who know each other by a relay (docs/protocol/routers.md).</summary>
+/// <summary>
+/// Tests NAT traversal with real QUIC, for nodes behind each kind of NAT that meet through a relay (docs/protocol/routers.md).
+/// </summary>
 public sealed class RoutedNodesTests
 {
     private static readonly TransportAddress.Relay Relay = new($"http://{RoutedHosts.Stun.Address}/");
@@ -161,7 +163,7 @@ public sealed class RoutedNodesTests
             var world = new World(seed);
             world._scheduler.Run(() => body(world), TimeSpan.FromMinutes(30), "the body");
             world._scheduler.RunFor(TimeSpan.FromMinutes(2));
-            Assert.Equal((0, 0), (world._scheduler.PendingTimers, world.Hosts.OpenSockets)); // nothing is left behind
+            Assert.Equal((0, 0), (world._scheduler.PendingTimers, world.Hosts.OpenSockets)); // nothing has leaked
         }
 
         public ValueTask<Network> StartAsync(RoutedHosts.Router router, bool guesses = true) => Network.StartAsync(
@@ -181,7 +183,7 @@ public sealed class RoutedNodesTests
 
         public Task DelayAsync(double seconds) => Task.Delay(TimeSpan.FromSeconds(seconds), _scheduler.TimeProvider);
 
-        /// <summary>A way there and back is 20 ms, and 40 through the relay.</summary>
+        /// <summary>Asserts a direct path by its round-trip time: 20 ms, compared with 40 ms through the relay.</summary>
         public async Task AssertDirectAsync(Link link)
         {
             var begin = _scheduler.TimeProvider.GetTimestamp();

@@ -2,7 +2,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Tests.Streams.Conformance;
 
-/// <summary>What Rust tests of consumers: rtt, auth and when.</summary>
+/// <summary>Ports of Rust's consumer tests: rtt, auth and when.</summary>
 public abstract class ConsumerTests : ConformanceTests
 {
     [Fact]
@@ -177,7 +177,7 @@ public abstract class ConsumerTests : ConformanceTests
     [Fact]
     public Task When_online_when_default_is_immediate() => PlayAsync(async stage =>
     {
-        // Changed: immediate only where the condition is.
+        // Unlike in Rust, a consumer is online immediately only if its OnlineWhen condition allows that.
         var nodes = await stage.StartManyAsync(2);
         var immediate = nodes[0].Streams.Consume(new ConsumerOptions<Data1> { OnlineWhen = c => c.AtLeast(0) });
         Assert.True(immediate.IsOnline);
@@ -200,19 +200,19 @@ public sealed class ConsumerUdpTests : ConsumerTests
     internal override Task PlayAsync(Func<Stage, Task> test) => PlayOnUdpAsync(test);
 }
 
-/// <summary>The clock of a stage, for what validates tickets.</summary>
+/// <summary>Exposes the harness clock to ticket validators.</summary>
 internal sealed class StageClock(Stage stage) : TimeProvider
 {
     public override DateTimeOffset GetUtcNow() => stage.UtcNow;
 }
 
-/// <summary>The scenario of the two tests when::smoke.</summary>
+/// <summary>The scenario shared by the producer and consumer ports of Rust's when::smoke.</summary>
 internal static class WhenScenario
 {
-    /// <param name="stage">The stage.</param>
-    /// <param name="when">Of the one side.</param>
-    /// <param name="connect">Lets node 1, 2 or 3 of the other side appear.</param>
-    /// <param name="leave">Disposes a node of the other side.</param>
+    /// <param name="stage">The test harness.</param>
+    /// <param name="when">The conditions of the producer or consumer under test.</param>
+    /// <param name="connect">Connects node 1, 2 or 3 as a counterpart.</param>
+    /// <param name="leave">Disposes a counterpart's node.</param>
     public static async Task RunAsync(Stage stage, StreamWhen when, Func<int, Task> connect, Func<int, ValueTask> leave)
     {
         var subscribed = when.Subscribed();

@@ -3,7 +3,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Tests.Streams.Conformance;
 
-/// <summary>What Rust tests of its macro, with <see cref="StreamDefinition{T}"/>.</summary>
+/// <summary>Ports of Rust's stream macro tests to <see cref="StreamDefinition{T}"/>.</summary>
 public abstract class DeclareTests : ConformanceTests
 {
     private const string SecondIssuer = "mosaik.test.jwt.beta";

@@ -3,7 +3,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Tests.Streams.Conformance;
 
-/// <summary>What Rust tests of producers: rtt, auth, builder, limits and when.</summary>
+/// <summary>Ports of Rust's producer tests: rtt, auth, builder, limits and when.</summary>
 public abstract class ProducerTests : ConformanceTests
 {
     [Fact]
@@ -234,7 +234,9 @@ public abstract class ProducerTests : ConformanceTests
         Assert.Equal(SendResult.Offline, producer.TrySend(new Data1("offline")));
     });
 
-    /// <summary>Waits until the producer has refused the consumer: its first channel, shown at once, has ended.</summary>
+    /// <summary>
+    /// Waits until the producer has rejected the consumer. The consumer lists its first channel immediately, so this waits for it to close.
+    /// </summary>
     internal static async Task RefusedAsync<T>(Stage stage, Consumer<T> consumer, Network producer)
     {
         CloseCode? reason = null;

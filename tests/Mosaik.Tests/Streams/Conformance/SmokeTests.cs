@@ -5,7 +5,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Tests.Streams.Conformance;
 
-/// <summary>What Rust tests first of all.</summary>
+/// <summary>Ports of Rust's stream smoke tests.</summary>
 public abstract class SmokeTests : ConformanceTests
 {
     [Fact]

@@ -3,21 +3,21 @@ using Mosaik.Streams;
 
 namespace Mosaik.Tests.Streams.Conformance;
 
-/// <summary>Where a conformance test plays: nodes, time and deadlines.</summary>
+/// <summary>Provides the nodes, clock and timeouts of a conformance test.</summary>
 internal abstract class Stage
 {
     public abstract DateTimeOffset UtcNow { get; }
 
-    /// <summary>A new node that knows nobody.</summary>
+    /// <summary>Starts a node with an empty catalog.</summary>
     public abstract Task<Network> StartAsync();
 
-    /// <summary>A task must end within so many seconds.</summary>
+    /// <summary>Awaits a task with a timeout.</summary>
     public abstract Task WithinAsync(Task task, double seconds);
 
-    /// <summary>Lets time pass in which nothing more is to happen; where time is real it does not wait.</summary>
+    /// <summary>Advances virtual time, to show that nothing more happens. Does nothing in real time.</summary>
     public abstract Task SettleAsync(double seconds);
 
-    /// <summary>Waits a moment before looking again.</summary>
+    /// <summary>Waits for one polling interval.</summary>
     public abstract Task PauseAsync();
 
     public abstract bool IsOver(double seconds, long since);
@@ -51,10 +51,10 @@ internal abstract class Stage
         }
     }
 
-    /// <summary>The harness' discover_all.</summary>
+    /// <summary>The equivalent of discover_all in Rust's test harness.</summary>
     public Task DiscoverAllAsync(params Network[] nodes) => WithinAsync(LoopbackNodes.DiscoverAllAsync(nodes), 5);
 
-    /// <summary>One node gets to know another.</summary>
+    /// <summary>Syncs the catalogs of two nodes.</summary>
     public Task DialAsync(Network from, Network to) => WithinAsync(from.SyncWithAsync(to.Local.Address), 5);
 
     public async Task<T> ReceiveAsync<T>(Consumer<T> consumer, double seconds = 3) =>
@@ -66,7 +66,7 @@ internal abstract class Stage
     public Task SubscribedAsync<T>(Producer<T> producer, double seconds = 3, int count = 1) =>
         WithinAsync(producer.When.Subscribed().AtLeast(count).WaitAsync(), seconds);
 
-    /// <summary>The tests' poll: begins a wait, looks whether it has completed, and withdraws it.</summary>
+    /// <summary>Polls a condition as the Rust tests do: starts a wait, checks whether it has completed, and cancels it.</summary>
     public static async Task<bool> PollAsync(ChannelCondition condition)
     {
         using var cancel = new CancellationTokenSource();
@@ -104,7 +104,9 @@ internal sealed class VirtualStage(StreamWorld world) : Stage
     public override bool IsOver(double seconds, long since) => world.Time.GetElapsedTime(since).TotalSeconds >= seconds;
 }
 
-/// <summary>QUIC on loopback, on a machine that may be busy: what has to happen within a time is judged on the virtual stage.</summary>
+/// <summary>
+/// Runs tests over QUIC on loopback. Timeouts are generous because the machine may be busy; only <see cref="VirtualStage"/> checks timing.
+/// </summary>
 internal sealed class UdpStage : Stage, IAsyncDisposable
 {
     private readonly LoopbackNodes _nodes = new();
@@ -128,7 +130,7 @@ internal sealed class UdpStage : Stage, IAsyncDisposable
     public ValueTask DisposeAsync() => _nodes.DisposeAsync();
 }
 
-/// <summary>Tests that Rust mosaik has as well, to be run on every stage.</summary>
+/// <summary>The base class of tests ported from Rust mosaik, which run both in virtual time and over UDP.</summary>
 public abstract class ConformanceTests
 {
     internal abstract Task PlayAsync(Func<Stage, Task> test);

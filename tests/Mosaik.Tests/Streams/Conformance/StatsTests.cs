@@ -2,7 +2,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Tests.Streams.Conformance;
 
-/// <summary>What Rust tests of statistics.</summary>
+/// <summary>Ports of Rust's stream statistics tests.</summary>
 public abstract class StatsTests : ConformanceTests
 {
     [Fact]

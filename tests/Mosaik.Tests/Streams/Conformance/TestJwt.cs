@@ -20,7 +20,6 @@ internal sealed class TestJwt(byte[] key, string issuer, TimeProvider? clock = n
 
     public UniqueId Signature => UniqueId.Hash(key);
 
-    /// <summary>How often it was asked.</summary>
     public int Asked { get; private set; }
 
     public Ticket Issue(PeerId subject, DateTimeOffset expiry)
@@ -49,7 +48,7 @@ internal sealed class TestJwt(byte[] key, string issuer, TimeProvider? clock = n
         return true;
     }
 
-    /// <summary>The predicate idiom, which sees no expiration of its own.</summary>
+    /// <summary>Validates tickets as a plain predicate, which must check the expiration itself.</summary>
     public bool Accepts(PeerInfo peer) => peer.HasValidTicket(TestClass, data =>
         TryValidate(data.Span, peer.Entry, out var expiration) && !expiration.IsExpired((clock ?? TimeProvider.System).GetUtcNow()));
 
