@@ -4,8 +4,8 @@ using Mosaik.Groups;
 namespace Mosaik.EndToEnd.Member;
 
 /// <summary>
-/// Writes a text, counts all texts by a strong read, again and again, and tells when each began and ended and what it sees
-/// of the group. The clock is the one that all processes of a machine share.
+/// Repeatedly writes a string and counts all strings with a strong read. Prints the start and end time of each call, and changes of the
+/// group's status. All processes on a host share the clock.
 /// </summary>
 internal sealed class Client(Group<string, string, IReadOnlyList<string>> group, string name)
 {
@@ -15,10 +15,10 @@ internal sealed class Client(Group<string, string, IReadOnlyList<string>> group,
     private string _roster = "";
     private bool _isWhole;
 
-    // A write may end in the very moment in which its leader goes.
+    // The leader may be lost just as a write completes.
     private string Leader => group.Leader?.ToString() ?? "none";
 
-    /// <summary>Works until it is stopped; what is under way is finished.</summary>
+    /// <summary>Runs until it is stopped, and finishes the calls in flight.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         try
@@ -43,7 +43,7 @@ internal sealed class Client(Group<string, string, IReadOnlyList<string>> group,
         }
     }
 
-    /// <summary>All texts, from the leader.</summary>
+    /// <summary>Reads all strings from the leader.</summary>
     public async Task<IReadOnlyList<string>> ReadAllAsync()
     {
         while (true)
@@ -54,7 +54,7 @@ internal sealed class Client(Group<string, string, IReadOnlyList<string>> group,
         }
     }
 
-    /// <summary>What fails is not written again: it may have been executed, unless it was not even submitted.</summary>
+    /// <summary>A failed write is not retried: unless it was never submitted, it may have been executed.</summary>
     private async Task WriteAsync(string text)
     {
         Console.WriteLine($"try {text} {Stopwatch.GetTimestamp()}");
@@ -69,7 +69,7 @@ internal sealed class Client(Group<string, string, IReadOnlyList<string>> group,
         }
         catch (GroupOfflineException)
         {
-            // Nobody knows.
+            // The outcome is unknown.
         }
     }
 

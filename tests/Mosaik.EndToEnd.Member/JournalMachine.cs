@@ -4,11 +4,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Member;
 
-/// <summary>A list of texts in the order of the log. The query is <see cref="Count"/>, or empty: all of them.</summary>
+/// <summary>A list of strings in log order. The query <see cref="Count"/> returns their number, and an empty query returns them all.</summary>
 [WireName("mosaik_end_to_end::Journal")]
 internal sealed class JournalMachine : IStateMachine<string, string, IReadOnlyList<string>>, IResettable
 {
-    /// <summary>Asks how many there are.</summary>
+    /// <summary>The query for the number of strings.</summary>
     public const string Count = "#";
 
     private readonly List<string> _all = [];

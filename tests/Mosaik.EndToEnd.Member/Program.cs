@@ -1,11 +1,11 @@
-// One of several equal replicas, with a client of its own. A test starts and kills them; it talks to them by lines.
+// A replica with a built-in client. Tests start and kill several of these, and control them with a line protocol.
 //
 //   Mosaik.EndToEnd.Member NETWORK REPLICAS KEY [PEER]
 //   Mosaik.EndToEnd.Member table NAME CHECKPOINT [PEER...]     (see TableMember)
 //
 // MEMBER_DATA in the environment names its data directory.
-// stdin:   stop = the client ends; all = read everything; end of input = leave.
-// SIGTERM: the client ends; leave.
+// stdin:   stop = stop the client; all = read everything; end of input = shut down gracefully.
+// SIGTERM: stop the client and shut down gracefully.
 // stdout:  address ADDRESS | leader ID | roster ID... | try TEXT TIME | ack TEXT TIME LEADER | refused TEXT |
 //          read COUNT FROM TO | stopped | all TEXT... | whole True|False | ended PROBLEM
 //          ID and LEADER may be "none"

@@ -4,7 +4,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Member;
 
-/// <summary>The workload of a table in the simulation and in real processes. It reports what it sees as lines, which TableHistory judges.</summary>
+/// <summary>
+/// The table workload for the simulation and for real processes. It reports its observations as lines, which TableHistory checks.
+/// </summary>
 /// <param name="table">The table.</param>
 /// <param name="name">The name of the process.</param>
 /// <param name="clock">A clock that all processes share.</param>

@@ -1,6 +1,6 @@
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>The bootstrap sample: who knows only its address finds everybody.</summary>
+/// <summary>The bootstrap sample: a node that knows only its address discovers all other nodes.</summary>
 public sealed class BootstrapTests
 {
     [Fact]

@@ -6,7 +6,7 @@ using System.Text;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>A stranger reads our packets: tshark decrypts a capture of a run with its key log.</summary>
+/// <summary>An independent implementation reads our packets: tshark decrypts a capture with the key log.</summary>
 public sealed class CaptureTests
 {
     private static readonly TimeSpan Deadline = BusyMachine.Patience;
@@ -23,7 +23,7 @@ public sealed class CaptureTests
             await using var subscriber = ToolProcess.Mosaik(
                 environment, "sub", "--network", "e2e-capture", "--stream", "lines", "--count", "500", "--listen", "127.0.0.1:0");
             var address = await subscriber.AddressAsync();
-            // Every connection leaves from a port of its own and arrives at the port of a node.
+            // Every connection has its own source port, and a node's port as its destination.
             int[] ports = [int.Parse(address[(address.LastIndexOf(':') + 1)..], CultureInfo.InvariantCulture), FreePort()];
             using (var capture = await Capture.StartAsync(pcap, $"udp port {ports[0]} or udp port {ports[1]}"))
             {
@@ -36,13 +36,13 @@ public sealed class CaptureTests
                 await capture.StopAsync();
             }
 
-            // Dialled from either side: what was taken for another connection's packets when both used one port.
+            // Both sides must have connected. When the two connections shared a port, tshark confused their packets.
             foreach (var port in ports)
                 Assert.NotEmpty(await ReadAsync(pcap, ports, keys, $"quic && tls.handshake.type == 1 && udp.dstport == {port}"));
             Assert.NotEmpty(await ReadAsync(pcap, ports, keys, "quic.stream_data"));
             Assert.Empty(await ReadAsync(pcap, ports, keys, "!quic"));
             Assert.Empty(await ReadAsync(pcap, ports, keys, "_ws.malformed || quic.decryption_failed"));
-            // A packet without a frame is one that could not be opened, whatever tshark calls it.
+            // A packet without a frame could not be decrypted, even if tshark reports no error.
             Assert.Empty(await ReadAsync(pcap, ports, keys, "quic && !quic.frame_type"));
         }
         finally
@@ -71,7 +71,7 @@ public sealed class CaptureTests
         }
     }
 
-    /// <summary>A port that nobody has; the capture must know it before the node starts.</summary>
+    /// <summary>Returns an unused port. The capture filter needs it before the node starts.</summary>
     private static int FreePort()
     {
         using var socket = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
@@ -133,7 +133,7 @@ public sealed class CaptureTests
 
         public async Task StopAsync()
         {
-            // SIGINT: tshark writes what it has and ends.
+            // On SIGINT, tshark flushes its capture and exits.
             await RunAsync("kill", "-INT", _process.Id.ToString(CultureInfo.InvariantCulture));
             await _process.StandardError.ReadToEndAsync().WaitAsync(Deadline);
             await _process.WaitForExitAsync().WaitAsync(Deadline);

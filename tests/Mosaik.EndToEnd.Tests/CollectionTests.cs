@@ -1,6 +1,6 @@
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>Collections shared by processes, looked into and changed from the command line.</summary>
+/// <summary>Reads and modifies collections that several processes share, from the command line.</summary>
 [Slow]
 public sealed class CollectionTests
 {
@@ -9,7 +9,7 @@ public sealed class CollectionTests
     public async Task Three_processes_agree_after_the_first_was_killed_and_came_back(string kind)
     {
         await using var first = Member(kind);
-        await SetAsync(kind, "a", "1", first); // it leads: the others find a state, and begin none of their own
+        await SetAsync(kind, "a", "1", first); // now it is the leader, so the others join it instead of bootstrapping
         await using var second = Member(kind, await first.AddressAsync());
         await using var third = Member(kind, await first.AddressAsync(), await second.AddressAsync());
         await SeeAsync($"+ {Row(kind, "a", "1")}", first, second, third);
@@ -120,7 +120,7 @@ public sealed class CollectionTests
     private static ToolProcess Member(string kind, params string[] peers) => ToolProcess.Mosaik(
         [kind, "watch", "shared", "--member", "--wait", "300s", .. Common(kind), .. peers.SelectMany(p => new[] { "--peer", p })]);
 
-    /// <summary>Another process sets a value; it finds the others through a member.</summary>
+    /// <summary>Sets a value from a new process that uses a member as its seed node.</summary>
     private static async Task SetAsync(string kind, string key, string value, ToolProcess through) => await RunAsync(
         0, [kind, "set", "shared", .. Row(kind, key, value).Split('\t'), "--wait", "300s", "--peer", await through.AddressAsync()]);
 
@@ -130,7 +130,7 @@ public sealed class CollectionTests
             await member.OutputAsync(text => text.Contains(line + "\n", StringComparison.Ordinal), line);
     }
 
-    /// <summary>An entry as the tool prints it; those of queues have one priority here.</summary>
+    /// <summary>Formats an entry as the CLI prints it. All queue entries have the same priority here.</summary>
     private static string Row(string kind, string key, string value) => kind == "map" ? $"{key}\t{value}" : $"7\t{key}\t{value}";
 
     private static async Task<ToolProcess> RunAsync(int exitCode, params string[] arguments)

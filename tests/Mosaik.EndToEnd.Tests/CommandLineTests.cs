@@ -2,7 +2,7 @@ using System.Net.Sockets;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>Usage, identities and the sample, as a new user meets them.</summary>
+/// <summary>Usage errors, identities and the quick start sample.</summary>
 public sealed class CommandLineTests
 {
     [Theory]

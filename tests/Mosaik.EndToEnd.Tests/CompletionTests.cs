@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>What the tab key does in a shell that has read the tool's script.</summary>
+/// <summary>Tab completion in a shell that has loaded the CLI's completion script.</summary>
 public sealed class CompletionTests
 {
     [Theory]

@@ -5,7 +5,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>What Windows tells the programs of a console.</summary>
+/// <summary>The control events that Windows sends to console programs.</summary>
 public enum ConsoleEvent
 {
     ControlC = 0,
@@ -15,15 +15,15 @@ public enum ConsoleEvent
 }
 
 /// <summary>
-/// Tells one child process of such an event. Windows has a call only for keys, and only for all programs of a console: so this does what
-/// the system does, and starts a thread in the process that runs its handlers.
+/// Sends a console event to one child process. The Windows API sends only key events, and only to all programs of a console, so this class
+/// imitates the system: it starts a thread in the process that runs the handlers.
 /// </summary>
 internal static class ConsoleEvents
 {
     /// <summary>Returns the thread, which is signalled when the handlers have returned or the process has ended.</summary>
     public static WaitHandle Raise(Process child, ConsoleEvent what)
     {
-        // The libraries of the system have the same address in all processes.
+        // System libraries have the same address in all processes.
         var routine = NativeLibrary.GetExport(NativeLibrary.Load("kernelbase.dll"), "CtrlRoutine");
         var thread = CreateRemoteThread(child.SafeHandle, 0, 0, routine, (nint)what, 0, 0);
         return thread.IsInvalid ? throw new Win32Exception() : new ManualResetEvent(false) { SafeWaitHandle = thread };

@@ -5,7 +5,7 @@ using Mosaik.Mainline.Protocol;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary><c>mosaik dht</c> beside nodes that found each other through a DHT on loopback.</summary>
+/// <summary>Runs <c>mosaik dht</c> against nodes that found each other through a DHT on loopback.</summary>
 [Slow]
 public sealed class DhtCommandTests
 {
@@ -26,7 +26,7 @@ public sealed class DhtCommandTests
         Assert.Contains("status   : healthy (uptime: ", both, StringComparison.Ordinal);
         Assert.Contains($"address  : {one.Split('@')[1]}", both, StringComparison.Ordinal);
 
-        // What is in the DHT stays there for a while.
+        // The DHT record of a killed node remains for a while.
         second.Kill();
         Assert.NotEqual(0, await second.ExitAsync());
         await ListAsync(dht, scheme, ["1 healthy, 1 unhealthy", "unhealthy (no answer within 10 s)"]);
@@ -73,7 +73,8 @@ public sealed class DhtCommandTests
     }
 
     /// <summary>
-    /// Lists until all of that is there: the nodes need some seconds to get into the DHT, and on a busy machine an answer may come too late.
+    /// Repeats the command until its output contains all <paramref name="texts"/>. Nodes need a few seconds to publish to the DHT, and on a
+    /// busy machine a response may time out.
     /// </summary>
     private static async Task<string> ListAsync(string dht, string scheme, string[] texts, params string[] more)
     {

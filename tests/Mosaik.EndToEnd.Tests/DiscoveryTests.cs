@@ -2,10 +2,8 @@ using System.Text.Json;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>
-/// Real processes that find each other through one address, notice who goes, and outlive the node they began with.
-/// </summary>
-[Collection("many processes")] // one such test at a time is work enough for two cores
+/// <summary>Real processes discover each other through one seed node, detect departures, and survive the loss of the seed node.</summary>
+[Collection("many processes")] // two cores can run only one such test at a time
 [Slow]
 public sealed class DiscoveryTests
 {
@@ -14,7 +12,7 @@ public sealed class DiscoveryTests
 
     private static readonly string[] Intervals = ["--purge-after", "20s", "--announce-interval", "5s"];
 
-    /// <summary>Code that is instrumented first and compiled once more costs processes that live for seconds, and helps none.</summary>
+    /// <summary>Disables profile-guided optimization, which only slows down processes that run for a few seconds.</summary>
     private static readonly Dictionary<string, string> ShortLived = new(StringComparer.Ordinal) { ["DOTNET_TieredPGO"] = "0" };
 
     [Fact]
@@ -36,12 +34,12 @@ public sealed class DiscoveryTests
             foreach (var node in nodes)
                 await bootstrap.ErrorsContainAsync($"Discovered {ids[node][..10]}");
 
-            // The power fails: gone everywhere when its entry is too old.
+            // After a crash, every node removes the peer when its peer entry expires.
             var victim = Take(nodes, 3, gone);
             victim.Kill();
             await NobodyListsAsync(nodes, ids, victim);
 
-            // A graceful end is told, and those who died before do not hold it up.
+            // A graceful shutdown is announced, and the peer that crashed earlier does not block it.
             var leaver = Take(nodes, 5, gone);
             leaver.Interrupt();
             await NobodyListsAsync(nodes, ids, leaver);
@@ -132,10 +130,10 @@ public sealed class DiscoveryTests
     {
         ids.Remove(gone, out var id);
         foreach (var node in nodes)
-            await node.OutputAsync(output => !View(output).ContainsKey(id!), $"{id} to be gone"); // it was one of them
+            await node.OutputAsync(output => !View(output).ContainsKey(id!), $"{id} to be gone"); // the dictionary contained it
     }
 
-    /// <summary>What the lines of <c>peers --watch --json</c> amount to: the peers that are there, and when they started.</summary>
+    /// <summary>Replays the output of <c>peers --watch --json</c>, and returns the current peers with their start times.</summary>
     private static Dictionary<string, string> View(string output)
     {
         var view = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -145,7 +143,7 @@ public sealed class DiscoveryTests
             if (line.GetProperty("event").ValueEquals("removed"))
                 view.Remove(id);
             else
-                view[id] = line.GetProperty("started").GetString()!; // so has every peer that is there
+                view[id] = line.GetProperty("started").GetString()!; // every listed peer has one
         }
 
         return view;

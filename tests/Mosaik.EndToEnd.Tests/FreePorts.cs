@@ -3,13 +3,13 @@ using System.Net.Sockets;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>Ports for samples whose settings name them, and for peers that are not there.</summary>
+/// <summary>Finds unused ports for samples that need fixed ports, and for unreachable peers.</summary>
 internal static class FreePorts
 {
-    /// <summary>A TCP port whose successors are free, below those that the system gives to others meanwhile.</summary>
+    /// <summary>Returns a TCP port that is followed by <paramref name="count"/> free ports, all below the ephemeral range.</summary>
     public static int Tcp(int count) => Find(SocketType.Stream, ProtocolType.Tcp, count);
 
-    /// <summary>The same for UDP.</summary>
+    /// <summary>Like <see cref="Tcp"/>, for UDP.</summary>
     public static int Udp(int count) => Find(SocketType.Dgram, ProtocolType.Udp, count);
 
     /// <summary>A UDP socket on loopback that never answers; its address is its <see cref="Socket.LocalEndPoint"/>.</summary>
@@ -37,7 +37,7 @@ internal static class FreePorts
             }
             catch (SocketException)
             {
-                // Taken: others are tried.
+                // A port is in use, so try another range.
             }
         }
     }

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>The group chat sample: its room is that of the Rust sample, and nobody is missing in it.</summary>
+/// <summary>The group chat sample uses the same chat room as the Rust sample, and lists every user.</summary>
 [Slow]
 public sealed class GroupChatTests
 {
@@ -19,13 +19,13 @@ public sealed class GroupChatTests
     {
         using var patience = new CancellationTokenSource(BusyMachine.Patience);
 
-        // Ann and Bob open a room at the same time and do not know each other: for now these are two.
+        // Ann and Bob start at the same time without knowing each other, so each creates a separate room.
         await using var ann = ToolProcess.Sample("GroupChat", "-n", "ann");
         await using var bob = ToolProcess.Sample("GroupChat", "-n", "bob", "-c", "36");
         await SaysAsync(ann, "* here: ann");
         await SaysAsync(bob, "* here: bob");
 
-        // Dora, who is this test, meets Ann. It is the room of the sample in Rust.
+        // The test joins Ann's room as Dora. The group ids must match those of the Rust sample.
         await using var network = await MeetAsync(ann);
         await using var users = network.Collections.Map<string, UserInfo>("mosaik.example.group-chat.users");
         await using var messages = network.Collections.Vec<Message>("mosaik.example.group-chat.messages");
@@ -37,14 +37,14 @@ public sealed class GroupChatTests
         await ann.WriteLineAsync("a line with\a a bell");
         await SaysAsync(ann, "ann: a line with  a bell");
 
-        // Somebody introduces Bob, whose entry is lost when the two rooms become one. He adds it again.
+        // Another node connects Ann and Bob. Bob's user entry is lost when the two rooms merge, and he adds it again.
         await using var host = await MeetAsync(ann, bob);
         await HasAsync(users, AddressOf(bob).Id, new UserInfo("bob", 36), patience.Token);
         await SaysAsync(ann, "* bob joined");
         await SaysAsync(bob, "* dora joined");
         await SaysAsync(bob, "ann: a line with  a bell");
 
-        // Who comes late gets the history, and leaves in good order.
+        // Carl joins late, receives the history, and leaves gracefully.
         await using var carl = ToolProcess.Sample(
             "GroupChat", "--nickname", "carl", "--metrics", "127.0.0.1:0", "--peer", AddressOf(bob).ToString());
         await SaysAsync(carl, "ann: a line with  a bell");
@@ -65,7 +65,7 @@ public sealed class GroupChatTests
         Assert.Equal([new Message("ann", 32, "a line with\a a bell"), new Message("bob", 36, "bye")], messages);
     }
 
-    /// <summary>Again, while a busy machine elects another leader.</summary>
+    /// <summary>Adds a user, and retries if a busy machine causes a leader election.</summary>
     private static async Task EnterAsync(Map<string, UserInfo> users, PeerId id, UserInfo user)
     {
         while (true)
@@ -78,7 +78,7 @@ public sealed class GroupChatTests
             }
             catch (CollectionOfflineException)
             {
-                // To write it twice does no harm.
+                // The write is idempotent.
             }
         }
     }
@@ -92,7 +92,7 @@ public sealed class GroupChatTests
         }
     }
 
-    /// <summary>A node that contacts them until they answer.</summary>
+    /// <summary>Starts a node with these processes as its seed nodes.</summary>
     private static ValueTask<Network> MeetAsync(params ToolProcess[] chats) => Network.StartAsync(
         Lobby, new NetworkOptions { Discovery = new DiscoveryOptions { BootstrapPeers = [.. chats.Select(AddressOf)] } });
 

@@ -34,7 +34,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     [Fact]
     public async Task Backups_under_load_have_all_that_was_acknowledged()
     {
-        const int keys = 16, writes = 700; // 44 MiB: states are saved, and segments go
+        const int keys = 16, writes = 700; // 44 MiB, enough for snapshots and log compaction
         var map = (await StartAsync(Safety.Majority(1), "a"))[0];
         var (padding, acknowledged) = (new string('x', 64 * 1024), new Written(-1, 0));
         await WriteAsync(0);
@@ -247,7 +247,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         Assert.Equal(1, call.ExitCode);
     }
 
-    /// <summary>On a busy machine a leader may be missed, and the same write does no harm twice.</summary>
+    /// <summary>Retries the idempotent write, because a busy machine can cause a leader election.</summary>
     private static async Task<Revision> SetAsync(Map<string, string> map, string key, string value)
     {
         while (true)
@@ -259,12 +259,12 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
             }
             catch (CollectionOfflineException)
             {
-                // The next leader is asked.
+                // Retry with the next leader.
             }
         }
     }
 
-    /// <summary>Asks until the answer is the one that is waited for: each is of one moment.</summary>
+    /// <summary>Polls <c>mosaik group status</c> until the result is as expected.</summary>
     private async Task<ToolCall> StatusAsync(Predicate<ToolCall> isExpected, params string[] more)
     {
         using var patience = new CancellationTokenSource(BusyMachine.Patience);
@@ -307,7 +307,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
 
     private sealed record Written(int Number, ulong Entry);
 
-    /// <summary>A segment whose writer fills a gap after the first look.</summary>
+    /// <summary>A log segment whose writer fills a gap after the first read.</summary>
     private sealed class Filling(byte[] first, byte[] later) : MemoryManager<byte>
     {
         private int _looks;

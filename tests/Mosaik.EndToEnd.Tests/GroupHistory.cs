@@ -1,12 +1,11 @@
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>
-/// What the clients of all replicas did and when, judged against the log they end with: is there one order of all writes and
-/// reads that agrees with what each of them returned and with the times between which it was under way?
+/// Records the operations of all clients with their start and end times, and checks them for linearizability against the final log.
 /// </summary>
 /// <remarks>
-/// The log is that order; a read that counted n texts stands behind the n-th. It is a linearization if no operation that had
-/// ended before another began stands behind it. Not thread-safe; times are stopwatch ticks of the machine.
+/// The log orders the writes, and a read that counted n strings comes after the n-th write. This order is a linearization if every
+/// operation comes after all operations that completed before it started. Not thread-safe. Times are the host's stopwatch ticks.
 /// </remarks>
 internal sealed class GroupHistory
 {
@@ -40,7 +39,7 @@ internal sealed class GroupHistory
         return sorted.Zip(sorted.Skip(1), static (a, b) => b - a).DefaultIfEmpty().Max();
     }
 
-    /// <summary>What is wrong with a log; empty if nothing is.</summary>
+    /// <summary>Returns the ways in which <paramref name="log"/> contradicts the history.</summary>
     public IReadOnlyList<string> Violations(IReadOnlyList<string> log)
     {
         var violations = new List<string>();
@@ -55,7 +54,7 @@ internal sealed class GroupHistory
                 violations.Add($"{log[i]} was executed, but its writer was told that it was not submitted");
         }
 
-        // Reads sort behind the write they saw last.
+        // A read sorts after the last write that it saw.
         var operations = new List<(double Place, long Start, long End, string What)>();
         foreach (var (text, (start, end)) in _writes)
         {
@@ -70,7 +69,7 @@ internal sealed class GroupHistory
         return violations;
     }
 
-    /// <summary>Nothing may stand before what had ended when it began.</summary>
+    /// <summary>Reports each operation that is ordered before an operation that had completed when it started.</summary>
     private static void AddDisorder(List<(double Place, long Start, long End, string What)> operations, List<string> violations)
     {
         var ended = operations.OrderBy(static o => o.End).ToList();

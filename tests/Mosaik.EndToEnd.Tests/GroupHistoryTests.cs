@@ -1,6 +1,6 @@
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>The judge of <see cref="KilledLeaderTests"/> finds what is wrong.</summary>
+/// <summary>The linearizability checker of <see cref="KilledLeaderTests"/> detects violations.</summary>
 public sealed class GroupHistoryTests
 {
     private readonly GroupHistory _history = new();

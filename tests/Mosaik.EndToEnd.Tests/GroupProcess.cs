@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>One replica as a process of its own, and what it has told (tests/Mosaik.EndToEnd.Member).</summary>
+/// <summary>One process of tests/Mosaik.EndToEnd.Member, and the status that it has reported.</summary>
 internal sealed partial class GroupProcess : IAsyncDisposable
 {
     private readonly Process _process;
@@ -14,7 +14,7 @@ internal sealed partial class GroupProcess : IAsyncDisposable
     {
         var command = ToolProcess.CommandOf("Mosaik.EndToEnd.Member");
         var start = new ProcessStartInfo(command[0], command[1..]) { RedirectStandardInput = true, RedirectStandardOutput = true };
-        start.Environment["DOTNET_TieredPGO"] = "0"; // lives for seconds: most of its time is compiling
+        start.Environment["DOTNET_TieredPGO"] = "0"; // the process runs for seconds, mostly in the JIT compiler
         start.Environment["MEMBER_DATA"] = data;
         foreach (var argument in arguments)
             start.ArgumentList.Add(argument);
@@ -23,13 +23,13 @@ internal sealed partial class GroupProcess : IAsyncDisposable
         Key = key;
     }
 
-    /// <summary>What it was started with and its id follows from: another process with it takes its place.</summary>
+    /// <summary>The seed of the node's identity key. A new process with the same key replaces this one.</summary>
     public string Key { get; }
 
-    /// <summary>Where it is reached, once it has told.</summary>
+    /// <summary>The node's address, or null until the process has printed it.</summary>
     public string? Address { get; set; }
 
-    /// <summary>Its id, once it has told its address.</summary>
+    /// <summary>The node's id, or null until the process has printed its address.</summary>
     public string? Id => Address?.Split('@')[0];
 
     /// <summary>The leader it follows.</summary>
@@ -38,24 +38,24 @@ internal sealed partial class GroupProcess : IAsyncDisposable
     /// <summary>The voters as it knows them.</summary>
     public IReadOnlyList<string> Roster { get; set; } = [];
 
-    /// <summary>Whether all voters are there, each with a disk.</summary>
+    /// <summary>Whether all voters are present, each with a data directory.</summary>
     public bool IsWhole { get; set; }
 
-    /// <summary>What was wrong with its disk, if its group has ended.</summary>
+    /// <summary>The storage problem that terminated the group, if any.</summary>
     public string? Problem { get; set; }
 
-    /// <summary>Whether its client has ended.</summary>
+    /// <summary>Whether the client has stopped.</summary>
     public bool IsStopped { get; set; }
 
-    /// <summary>All texts in the order of the log, once it was asked.</summary>
+    /// <summary>All strings in log order, or null until the process has answered "all".</summary>
     public IReadOnlyList<string>? All { get; set; }
 
-    /// <summary>Starts one.</summary>
+    /// <summary>Starts a replica.</summary>
     /// <param name="onLine">Gets the process, the first word of each line and the rest.</param>
-    /// <param name="network">As the program says.</param>
-    /// <param name="replicas">As the program says.</param>
-    /// <param name="key">As the program says.</param>
-    /// <param name="contact">The address of another one, unless it is the first.</param>
+    /// <param name="network">The network name.</param>
+    /// <param name="replicas">The number of replicas.</param>
+    /// <param name="key">The seed of the node's identity key.</param>
+    /// <param name="contact">The address of a running replica, or null for the first replica.</param>
     /// <param name="data">Its data directory, if it has one.</param>
     public static GroupProcess Start(
         Action<GroupProcess, string, string> onLine, string network, int replicas, string key, string? contact, string? data = null)
@@ -70,7 +70,7 @@ internal sealed partial class GroupProcess : IAsyncDisposable
         _process.StandardInput.Flush();
     }
 
-    /// <summary>SIGKILL. What it had told before is heard when this completes.</summary>
+    /// <summary>Sends SIGKILL, and waits until all output has been processed.</summary>
     public async Task KillAsync()
     {
         _process.Kill();
@@ -78,7 +78,7 @@ internal sealed partial class GroupProcess : IAsyncDisposable
         await _output;
     }
 
-    /// <summary>SIGTERM, and waits until it has left. What it had told before is heard when this completes.</summary>
+    /// <summary>Sends SIGTERM, and waits until the process has exited and all output has been processed.</summary>
     public async Task<int> TerminateAsync(CancellationToken deadline)
     {
         const int sigterm = 15;
@@ -89,7 +89,7 @@ internal sealed partial class GroupProcess : IAsyncDisposable
         return _process.ExitCode;
     }
 
-    /// <summary>Asks it to leave, and waits until it has.</summary>
+    /// <summary>Closes stdin to request a graceful shutdown, and returns the exit code.</summary>
     public async Task<int> LeaveAsync(CancellationToken deadline)
     {
         _process.StandardInput.Close();

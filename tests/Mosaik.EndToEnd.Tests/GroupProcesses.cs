@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>The replicas of one group: starts and kills them, and hears everything they tell.</summary>
+/// <summary>Starts and kills the replicas of one group, and records their output.</summary>
 internal sealed class GroupProcesses(string network, int replicas) : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = BusyMachine.Patience;
@@ -16,10 +16,10 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     private string _lastLeader = "";
     private Exception? _misread;
 
-    /// <summary>The data directory of the replica with a key; null = they have none.</summary>
+    /// <summary>Maps a replica's key to its data directory. Null disables persistence.</summary>
     public Func<string, string>? DataOf { get; init; }
 
-    /// <summary>How many writes some client was told are committed.</summary>
+    /// <summary>The number of acknowledged writes.</summary>
     public int Acknowledged
     {
         get
@@ -50,7 +50,7 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     }
 
     /// <summary>Starts a replica, and waits until it can be reached.</summary>
-    /// <param name="key">That of one that has ended; null = a new one.</param>
+    /// <param name="key">The key of a stopped replica, or null for a new identity.</param>
     public async Task StartAsync(string? key = null)
     {
         var contact = _running is [{ Address: { } address }, ..] ? address : null;
@@ -62,10 +62,10 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
         await UntilAsync(() => process.Address is not null, "the address of a replica");
     }
 
-    /// <summary>All replicas follow one leader, and are the voters.</summary>
+    /// <summary>Waits until the running replicas are the voters and agree on a leader.</summary>
     public Task CompleteAsync() => UntilAsync(IsComplete, "all running replicas to be the voters, with one leader");
 
-    /// <summary>So many more writes are acknowledged.</summary>
+    /// <summary>Waits until <paramref name="more"/> additional writes are acknowledged.</summary>
     public Task WritesAsync(int more)
     {
         var enough = Acknowledged + more;
@@ -101,7 +101,7 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
         await Task.WhenAll(all.Select(static process => process.KillAsync()));
     }
 
-    /// <summary>Waits until the group has ended in one replica, and ends that. Returns what was wrong with its disk.</summary>
+    /// <summary>Waits until the group has terminated on one replica, kills that replica, and returns its storage problem.</summary>
     public async Task<string?> EndedAsync(string key)
     {
         var process = _running.Single(p => p.Key == key);
@@ -126,8 +126,8 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
         }
     }
 
-    /// <summary>Stops the clients, reads everything back from every replica, and judges the history.</summary>
-    /// <returns>What is wrong; empty if nothing is.</returns>
+    /// <summary>Stops the clients, reads the log from every replica, and checks the history.</summary>
+    /// <returns>The violations, if any.</returns>
     public async Task<IReadOnlyList<string>> StopAndJudgeAsync()
     {
         _running.ForEach(static p => p.Tell("stop"));
@@ -139,7 +139,7 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
             return logs.TrueForAll(l => l.SequenceEqual(logs[0])) ? _history.Violations(logs[0]) : ["the logs differ"];
     }
 
-    /// <summary>Lets the replicas leave; returns their exit codes.</summary>
+    /// <summary>Shuts the replicas down gracefully, and returns their exit codes.</summary>
     public async Task<int[]> LeaveAsync()
     {
         using var deadline = new CancellationTokenSource(Patience);
@@ -169,7 +169,7 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
             }
             catch (Exception error)
             {
-                // Unread, the process would fill its pipe and hang as if a call of its client never ended.
+                // Keep reading. Otherwise the process would block on its full pipe, which would look like a hanging client call.
                 _misread ??= new InvalidDataException($"A replica told '{word} {rest}'.", error);
             }
 

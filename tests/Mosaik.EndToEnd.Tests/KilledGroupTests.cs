@@ -4,8 +4,8 @@ using System.Globalization;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>
-/// Replicas with data directories as processes under load: all are killed at once, and started again in any order. One round here;
-/// <c>eng/scenarios/kill-replicas</c> has twenty, five replicas too, and a file system that fills up.
+/// Kills all replicas of a durable group simultaneously under load, and restarts them in random order. The default is one round.
+/// <c>eng/scenarios/kill-replicas</c> runs twenty, and adds five replicas and a full disk.
 /// </summary>
 [Collection("many processes")]
 [Slow]
@@ -42,7 +42,7 @@ public sealed class KilledGroupTests : IDisposable
         Copy(DataOf("0"), DataOf("copy"));
         await RestartAsync(group, 3);
 
-        // Long enough for the others to have heard of it, and to have written that down.
+        // Long enough for the other replicas to learn of this replica's progress and persist it.
         await group.WritesAsync(8 * Writes);
         await group.KillAllAsync();
         Directory.Delete(DataOf("0"), recursive: true);
@@ -62,7 +62,7 @@ public sealed class KilledGroupTests : IDisposable
         await using var group = await StartAsync(3, key => key == "0" ? Path.Combine(SmallDisk!, "data") : DataOf(key));
         var ballast = Path.Combine(SmallDisk!, "ballast");
         Assert.Throws<IOException>(() => Fill(ballast));
-        await group.WritesAsync(3000); // more flushes than the segments that were allocated before can take
+        await group.WritesAsync(3000); // more flushes than fit in the preallocated segments
         File.Delete(ballast);
         await group.CompleteAsync();
         await EndAsync(group);

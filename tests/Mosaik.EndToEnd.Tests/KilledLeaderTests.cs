@@ -1,10 +1,7 @@
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>
-/// Five replicas as five processes under load: the leader is killed again and again, and all of them are restarted one after
-/// the other.
-/// </summary>
-[Collection("many processes")] // one such test at a time is work enough for two cores
+/// <summary>Five replica processes under load survive repeated kills of the leader, and a rolling restart.</summary>
+[Collection("many processes")] // two cores can run only one such test at a time
 [Slow]
 public sealed class KilledLeaderTests
 {
@@ -21,7 +18,7 @@ public sealed class KilledLeaderTests
             await group.WritesAsync(writes);
             var (key, gap) = await group.KillLeaderAsync();
             Write($"leader {i} killed after {group.Acknowledged} writes: next commit after {gap.TotalMilliseconds:F0} ms");
-            // The same process without its memory, or now and then a stranger: both take the place of the one that was killed.
+            // The replacement has no state. It usually has the killed replica's identity, and every fifth time a new one.
             await group.StartAsync(i % 5 == 0 ? null : key);
             await group.CompleteAsync();
         }
@@ -55,7 +52,7 @@ public sealed class KilledLeaderTests
         Assert.Empty(await group.StopAndJudgeAsync());
         Write($"{group.Acknowledged} writes and {group.Reads} strong reads are in one order");
 
-        // Every client reads after each of its writes; without reads the order of the writes alone would have been judged.
+        // Every client reads after each write. Without reads, the check would cover only the order of the writes.
         Assert.InRange(group.Reads, group.Acknowledged / 2, int.MaxValue);
         Assert.All(await group.LeaveAsync(), static code => Assert.Equal(0, code));
     }

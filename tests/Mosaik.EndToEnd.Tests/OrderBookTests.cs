@@ -11,7 +11,7 @@ public sealed class OrderBookTests
         await using var sample = ToolProcess.Sample("OrderBook", arguments);
         Assert.True(await sample.ExitAsync() == 0, sample.Errors + sample.Output);
 
-        // The streams of the two traders are not ordered among each other: whichever order was there first gives the price.
+        // There is no ordering between the two traders' streams, and the order that arrives first sets the price.
         string[] fills = ["Fill(bid=4, ask=1, ETH/USDC@300000, qty=10)", "Fill(bid=4, ask=1, ETH/USDC@300500, qty=10)"];
         var lines = sample.Output.Split(Environment.NewLine);
         var fill = Assert.Single(fills, f => lines.Contains($"matcher 0:   {f}"));

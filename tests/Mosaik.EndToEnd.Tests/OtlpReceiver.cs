@@ -6,10 +6,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// <summary>A span as a receiver of OTLP sees it.</summary>
 internal sealed record ReceivedSpan(string Trace, string Id, string Parent, string Name, string Instance, bool IsLeader);
 
-/// <summary>
-/// Where programs send their telemetry (OTLP over HTTP, protobuf): spans are read as far as tests ask for them, everything else is
-/// accepted.
-/// </summary>
+/// <summary>A minimal OTLP collector (HTTP, protobuf). It parses the span fields that the tests need, and discards everything else.</summary>
 internal sealed class OtlpReceiver : IAsyncDisposable
 {
     private readonly HttpListener _listener = new();
@@ -27,7 +24,7 @@ internal sealed class OtlpReceiver : IAsyncDisposable
 
     public Uri Address { get; }
 
-    /// <summary>What a program needs to send its spans here, soon.</summary>
+    /// <summary>The environment variables that make a program export its spans here with little delay.</summary>
     public IReadOnlyDictionary<string, string> Environment => new Dictionary<string, string>
     {
         ["OTEL_EXPORTER_OTLP_ENDPOINT"] = Address.ToString(),
@@ -77,7 +74,7 @@ internal sealed class OtlpReceiver : IAsyncDisposable
             {
                 await context.Request.InputStream.CopyToAsync(body);
                 context.Response.ContentType = "application/x-protobuf";
-                context.Response.Close(); // an empty answer: all of it was taken
+                context.Response.Close(); // an empty response means success
             }
             catch (Exception error) when (error is HttpListenerException or IOException or ObjectDisposedException)
             {
@@ -118,7 +115,7 @@ internal sealed class OtlpReceiver : IAsyncDisposable
     private static IEnumerable<(string Key, ReadOnlyMemory<byte> Value)> Attributes(ReadOnlyMemory<byte> message, int field) =>
         Fields(message, field).Select(static a => (Encoding.UTF8.GetString(Fields(a, 1).Single().Span), Fields(a, 2).Single()));
 
-    /// <summary>The contents of all fields of a message that have a number and a length.</summary>
+    /// <summary>Returns the contents of all length-delimited protobuf fields with this field number.</summary>
     private static List<ReadOnlyMemory<byte>> Fields(ReadOnlyMemory<byte> message, int number)
     {
         List<ReadOnlyMemory<byte>> found = [];

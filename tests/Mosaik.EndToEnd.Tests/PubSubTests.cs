@@ -1,6 +1,6 @@
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>Lines of a real file between processes over real UDP.</summary>
+/// <summary>Publishes the lines of a real file between processes over UDP.</summary>
 [Slow]
 public sealed class PubSubTests
 {
@@ -86,7 +86,7 @@ public sealed class PubSubTests
     [Fact]
     public async Task The_benchmark_starts_its_own_receiver_and_tells_what_arrived()
     {
-        // Both processes log before the address of one of them, and more than a pipe holds.
+        // With trace logging, both processes log before the address is printed, and write more than a pipe can buffer.
         await using var bench = ToolProcess.Mosaik(
             new Dictionary<string, string> { ["MOSAIK_LOG"] = "trace" },
             "bench", "streams", "--json", "--size", "200", "--rate", "500", "--duration", "1s", "--network", "e2e-bench");
@@ -133,7 +133,7 @@ public sealed class PubSubTests
         var address = $"{silent.LocalEndPoint}";
         await using var subscriber = ToolProcess.Mosaik(
             ["sub", .. common, "127.0.0.1:0", "--count", "1", "--peer", $"{id.Output.Trim()}@{address}"]);
-        await subscriber.ErrorsContainAsync("Cannot reach"); // which takes longer than a silent peer is remembered
+        await subscriber.ErrorsContainAsync("Cannot reach"); // this takes longer than --purge-after
 
         silent.Close();
         await using var publisher = ToolProcess.Mosaik(["pub", .. common, address, "--secret", "a late publisher"]);

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>Real text, not generated: the XML documentation that every .NET SDK brings along.</summary>
+/// <summary>Provides realistic text from the XML documentation in the .NET SDK.</summary>
 internal static class RealText
 {
     /// <summary>Writes the first <paramref name="lines"/> lines to a file; returns its path and SHA-256.</summary>

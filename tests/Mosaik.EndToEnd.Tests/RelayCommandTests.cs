@@ -5,7 +5,7 @@ using System.Text.Json;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary><c>mosaik relay</c> as its host meets it.</summary>
+/// <summary><c>mosaik relay</c> from an operator's point of view.</summary>
 public sealed class RelayCommandTests
 {
     [Theory]

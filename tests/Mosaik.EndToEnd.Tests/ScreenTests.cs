@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>What <c>mosaik top</c> makes of a picture: lines of any terminal, and what its keys choose.</summary>
+/// <summary><c>mosaik top</c> renders an overview at any terminal size, and responds to keys.</summary>
 public sealed class ScreenTests
 {
     private static readonly DateTimeOffset Now = DateTimeOffset.UnixEpoch.AddYears(56).AddHours(12);

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>The tool in scripts: what it is started with, and what its exit code says.</summary>
+/// <summary>The CLI in scripts: arguments, standard streams, signals and exit codes.</summary>
 public sealed class ScriptTests
 {
     private static readonly PeerId Somebody = SecretKey.FromText("somebody").PeerId;

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>Secrets and other options from variables and files, as editors, shells and containers leave them.</summary>
+/// <summary>Secrets and other options are read from variables and files, in the encodings that editors, shells and containers produce.</summary>
 public sealed class SecretTests : IDisposable
 {
     private const string Secret = "sésame, ouvre-toi";

@@ -3,7 +3,7 @@ using System.Net.Http.Json;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>Three replicas of the stock service as processes, and what its customers do.</summary>
+/// <summary>Runs three processes of the stock service sample, and acts as their HTTP client.</summary>
 internal sealed class Shop : IAsyncDisposable
 {
     private readonly HttpClient _client = new() { Timeout = BusyMachine.Patience };
@@ -17,18 +17,18 @@ internal sealed class Shop : IAsyncDisposable
             Start(replica);
     }
 
-    /// <summary>Starts a replica that does not run.</summary>
+    /// <summary>Starts a replica that is not running.</summary>
     public void Start(int replica) => _replicas[replica - 1] = ToolProcess.Sample(
         "StockService", $"{replica}", "--HttpPort", $"{_http}", "--UdpPort", $"{_udp}");
 
-    /// <summary>Ends a replica without a warning.</summary>
+    /// <summary>Kills a replica.</summary>
     public async Task KillAsync(int replica)
     {
         _replicas[replica - 1].Kill();
         await _replicas[replica - 1].DisposeAsync();
     }
 
-    /// <summary>Lets a replica end as a deployment does.</summary>
+    /// <summary>Shuts a replica down gracefully.</summary>
     public async Task StopAsync(int replica)
     {
         _replicas[replica - 1].Interrupt();
@@ -38,7 +38,7 @@ internal sealed class Shop : IAsyncDisposable
 
     public async Task<bool> IsReadyAsync(int replica) => await StatusAsync(replica, "ready") == HttpStatusCode.OK;
 
-    /// <summary>The apples that a replica says are left; null while it does not answer.</summary>
+    /// <summary>Returns the number of apples that a replica reports, or null if the request fails.</summary>
     public async Task<int?> StockAsync(int replica)
     {
         try
@@ -52,14 +52,16 @@ internal sealed class Shop : IAsyncDisposable
         }
     }
 
-    /// <summary>Reserves apples at a replica, which has to be there.</summary>
+    /// <summary>Reserves apples at a running replica, without a retry.</summary>
     public async Task<HttpStatusCode> TryReserveAsync(int replica, int count)
     {
         using var response = await _client.PutAsJsonAsync(UrlOf(replica, $"reservations/{Guid.NewGuid()}"), new Parcel("apple", count));
         return response.StatusCode;
     }
 
-    /// <summary>As every client of the service does: while nobody has taken the order, it is sent again, to the next replica.</summary>
+    /// <summary>
+    /// Sends an order, and retries until it is processed. Each retry uses the next replica if <paramref name="others"/> is true.
+    /// </summary>
     public async Task<Receipt> OrderAsync(string kind, int replica, int count, bool others = true)
     {
         var path = $"{kind}/{Guid.NewGuid()}";
@@ -69,12 +71,12 @@ internal sealed class Shop : IAsyncDisposable
             {
                 using var response = await _client.PutAsJsonAsync(UrlOf(replica, path), new Parcel("apple", count));
                 if (response.StatusCode is HttpStatusCode.OK or HttpStatusCode.Conflict)
-                    return (await response.Content.ReadFromJsonAsync<Receipt>())!; // the service always says what became of it
+                    return (await response.Content.ReadFromJsonAsync<Receipt>())!; // both statuses come with a receipt
                 Assert.Equal(HttpStatusCode.ServiceUnavailable, response.StatusCode);
             }
             catch (HttpRequestException)
             {
-                // Not started yet, or gone.
+                // The replica is not running.
             }
 
             await Task.Delay(100);
@@ -108,5 +110,5 @@ internal sealed class Shop : IAsyncDisposable
     private sealed record Parcel(string Item, int Count);
 }
 
-/// <summary>What the service says of an order.</summary>
+/// <summary>The service's response to an order.</summary>
 internal sealed record Receipt(bool IsAccepted, int Left);

@@ -5,7 +5,7 @@ using System.Text;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>The sample Shop: three processes with the same key, peers and count.</summary>
+/// <summary>The Shop sample as three processes with the same network key, peers and replica count.</summary>
 [Slow]
 public sealed class ShopSampleTests : IAsyncDisposable
 {
@@ -36,7 +36,7 @@ public sealed class ShopSampleTests : IAsyncDisposable
         await AskAsync(HttpMethod.Delete, 3, "prices/apple");
         await UntilAsync(async () => await AskAsync(HttpMethod.Get, 1, "prices/apple") != price);
 
-        // Three limiters of their own would let all 15 pass.
+        // Three independent rate limiters would admit all 15.
         await UntilAsync(async () => (await AskAsync(HttpMethod.Get, 3, "stock/apple")).Text == "10");
         var orders = await Task.WhenAll(Enumerable.Range(0, 15).Select(i => AskAsync(HttpMethod.Post, (i % 3) + 1, "orders/apple")));
         Assert.Contains(orders, static order => order.Status == HttpStatusCode.TooManyRequests);
@@ -85,7 +85,7 @@ public sealed class ShopSampleTests : IAsyncDisposable
         return UntilAsync(async () => (await AskAsync(HttpMethod.Get, replica, "ready")).Status == HttpStatusCode.OK);
     }
 
-    /// <summary>Listens as the page does, and stocks apples elsewhere until it is heard.</summary>
+    /// <summary>Connects to the SignalR hub of one replica, and updates the stock on another until the notification arrives.</summary>
     private async Task NewsPassAsync(int from, int to, int apples)
     {
         using var patience = new CancellationTokenSource(BusyMachine.Patience);
@@ -104,7 +104,7 @@ public sealed class ShopSampleTests : IAsyncDisposable
         }
     }
 
-    /// <summary>No status: nobody listens.</summary>
+    /// <summary>Sends an HTTP request. The status is null if the replica is unreachable.</summary>
     private async Task<(HttpStatusCode? Status, string Text)> AskAsync(HttpMethod method, int replica, string path)
     {
         try

@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>The stock service sample: three web servers with one stock, which go and come while customers buy.</summary>
+/// <summary>The stock service sample: three web servers share one stock, and are restarted while customers buy.</summary>
 [Slow]
 public sealed class StockServiceTests
 {
@@ -40,12 +40,12 @@ public sealed class StockServiceTests
         await Task.WhenAll(customers).WaitAsync(BusyMachine.Patience);
         Assert.Equal(Apples, sold);
 
-        // The state comes from the others before it answers.
+        // The restarted replica catches up before it answers.
         shop.Start(1);
         Assert.Equal(new Receipt(false, 0), await shop.OrderAsync("reservations", 1, 1, others: false));
     }
 
-    /// <summary>One of them leads when its turn comes.</summary>
+    /// <summary>Replacing every replica also replaces the leader.</summary>
     [Theory]
     [InlineData(false), InlineData(true)]
     public async Task Replicas_are_replaced_one_after_the_other_while_customers_buy(bool areKilled)
@@ -73,7 +73,7 @@ public sealed class StockServiceTests
             {
                 Assert.False(patience.IsCancellationRequested, $"Replica {replica} has not become ready.");
 
-                // Whether it calls itself ready or not: what it says includes everything that was sold before.
+                // Whether or not the replica is ready, its answer must reflect all earlier sales.
                 var before = Volatile.Read(ref sold);
                 isReady = await shop.IsReadyAsync(replica);
                 if (await shop.StockAsync(replica) is { } left)

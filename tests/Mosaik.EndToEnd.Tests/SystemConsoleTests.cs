@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>Where the standard streams and the ends of a process differ between systems.</summary>
+/// <summary>Standard streams and process termination, where operating systems differ.</summary>
 [Slow]
 public sealed class SystemConsoleTests
 {

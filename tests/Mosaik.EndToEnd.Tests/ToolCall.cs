@@ -3,20 +3,20 @@ using Mosaik.Cli;
 namespace Mosaik.EndToEnd.Tests;
 
 /// <summary>
-/// One run of the <c>mosaik</c> tool inside this process, which costs a hundredth of a process: for usage, help, identities, and for how
-/// commands end. What commands with a node write to stdout is not seen.
+/// One in-process run of the <c>mosaik</c> CLI, about 100 times cheaper than a process. Use it to test usage, help, identities and exit
+/// codes. It does not capture what commands with a node write directly to stdout.
 /// </summary>
 internal sealed record ToolCall(int ExitCode, string Output, string Errors)
 {
     // The parser builds parts of its commands when they are first needed.
     private static readonly Lock Parser = new();
 
-    // The logs of its nodes would stand between the results of the tests.
+    // Keeps the nodes' logs out of the test output.
     static ToolCall() => Console.SetError(TextWriter.Null);
 
     public static Task<ToolCall> RunAsync(params string[] arguments) => RunAsync([], arguments);
 
-    /// <summary>Runs it to its end.</summary>
+    /// <summary>Runs the CLI until it exits.</summary>
     /// <param name="variables">Its whole environment.</param>
     /// <param name="arguments">Its command line.</param>
     /// <param name="isInterrupted">Whether it gets a signal when it writes its first line on stderr, such as its address.</param>

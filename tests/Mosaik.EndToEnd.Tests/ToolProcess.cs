@@ -7,15 +7,15 @@ using System.Text;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>One run of a program of this repository as a process of its own; its output is counted, hashed and kept.</summary>
+/// <summary>Runs a program of this repository as a child process, and counts, hashes and captures its output.</summary>
 internal sealed class ToolProcess : IAsyncDisposable
 {
     private const string Tool = "Mosaik.Cli";
 
-    /// <summary>Names a program to run as <c>mosaik</c> instead of the build beside the tests: a published one.</summary>
+    /// <summary>The environment variable that names a published <c>mosaik</c> executable to test instead of the local build.</summary>
     private const string PublishedTool = "MOSAIK_TOOL";
 
-    /// <summary>Hours of what a node tells of its peers.</summary>
+    /// <summary>The limit on captured stdout, in bytes. It is enough for hours of a node's peer events.</summary>
     private const int KeptOutput = 4 * 1024 * 1024;
 
     private const int SignalInterrupt = 2;
@@ -58,7 +58,7 @@ internal sealed class ToolProcess : IAsyncDisposable
         _stderr = ReadErrorsAsync();
     }
 
-    /// <summary>What starts a program of this repository. The runtime under Wine has no <c>dotnet</c>.</summary>
+    /// <summary>Returns the command line that starts a program of this repository. The runtime under Wine has no <c>dotnet</c>.</summary>
     public static string[] CommandOf(string assembly) =>
         OperatingSystem.IsWindows() ? [Path.ChangeExtension(Programs.PathOf(assembly), ".exe")] : ["dotnet", Programs.PathOf(assembly)];
 
@@ -100,7 +100,9 @@ internal sealed class ToolProcess : IAsyncDisposable
     /// <summary>Completes when a <see cref="MosaikUnread"/> has begun to write.</summary>
     public Task FirstByteAsync() => Within(_stdout, "its output");
 
-    /// <summary>What a <see cref="MosaikUnread"/> writes behind its first byte, up to and with some text.</summary>
+    /// <summary>
+    /// Reads the output of a <see cref="MosaikUnread"/> process after its first byte, up to and including <paramref name="end"/>.
+    /// </summary>
     public async Task<byte[]> ReadUpToAsync(string end)
     {
         var (read, next) = (new List<byte>(), new byte[1]);
@@ -113,10 +115,10 @@ internal sealed class ToolProcess : IAsyncDisposable
         return [.. read];
     }
 
-    /// <summary>The reader of a <see cref="MosaikUnread"/> goes.</summary>
+    /// <summary>Closes the stdout pipe of a <see cref="MosaikUnread"/> process.</summary>
     public void CloseOutput() => _process.StandardOutput.Close();
 
-    /// <summary>Completes when so many lines were written to stdout.</summary>
+    /// <summary>Completes when <paramref name="count"/> lines have been written to stdout.</summary>
     public Task LinesAsync(long count)
     {
         lock (_waits)
@@ -129,7 +131,7 @@ internal sealed class ToolProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>Completes when what was written to stdout, as far as it is kept, fulfils a condition.</summary>
+    /// <summary>Completes when the captured stdout meets a condition.</summary>
     public Task OutputAsync(Predicate<string> condition, string what)
     {
         lock (_waits)
@@ -178,7 +180,7 @@ internal sealed class ToolProcess : IAsyncDisposable
         _process.StandardInput.Close();
     }
 
-    /// <summary>Waits for the end and for all output; returns the exit code.</summary>
+    /// <summary>Waits for the exit and for all output, and returns the exit code.</summary>
     public async Task<int> ExitAsync()
     {
         await Within(Task.WhenAll(_process.WaitForExitAsync(), _stdout, _stderr), "its exit");
@@ -189,8 +191,8 @@ internal sealed class ToolProcess : IAsyncDisposable
     public void Kill() => _process.Kill();
 
     /// <summary>
-    /// SIGINT, as Ctrl+C sends it; SIGTERM where this process, and hence its children, were started with SIGINT ignored,
-    /// as shells do with jobs in the background.
+    /// Sends SIGINT, like Ctrl+C. Sends SIGTERM instead if this process, and so its children, ignore SIGINT, as a shell's background jobs
+    /// do.
     /// </summary>
     public void Interrupt()
     {
@@ -200,7 +202,7 @@ internal sealed class ToolProcess : IAsyncDisposable
             throw new InvalidOperationException($"kill failed: {Marshal.GetLastPInvokeError()}");
     }
 
-    /// <summary>Windows: an event of the console. After all but a key the process is ended as soon as its handlers return.</summary>
+    /// <summary>Raises a Windows console event. Except for key events, the process is killed as soon as its handlers return.</summary>
     public void Raise(ConsoleEvent what)
     {
         using var handlers = ConsoleEvents.Raise(_process, what);
@@ -212,7 +214,7 @@ internal sealed class ToolProcess : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        // The search for children asks every process for its start time, which under Wine is sometimes no valid one.
+        // Killing the process tree reads the start time of every process, which is sometimes invalid under Wine.
         if (!_process.HasExited)
             _process.Kill(entireProcessTree: !OperatingSystem.IsWindows());
         await _process.WaitForExitAsync();

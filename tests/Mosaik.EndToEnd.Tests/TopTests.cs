@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary><c>mosaik top</c> beside a running network.</summary>
+/// <summary>Runs <c>mosaik top</c> against a running network.</summary>
 [Slow]
 public sealed class TopTests
 {
@@ -82,7 +82,7 @@ public sealed class TopTests
         var words = command.Split(' ', 2);
         var run = $"dotnet \"$0\" {words[0]} --network e2e-closed --listen 127.0.0.1:0 {words.ElementAtOrDefault(1)} < /dev/tty";
 
-        // The system tells the shell alone, and that its jobs; a wait that the signal ends is begun again.
+        // Only the shell receives SIGHUP, so the script forwards it to the job, and repeats the wait that the signal interrupts.
         var script = $"{run} & job=$!; trap \"kill -HUP $job\" HUP; "
             + $"until wait $job; code=$?; [ $code -ne 129 ]; do :; done; echo code $code > {code}";
         var tool = Programs.Tool;
@@ -148,7 +148,7 @@ public sealed class TopTests
         Assert.Equal(0, await peers.ExitAsync());
         Assert.Matches($"{second.Local.Id:S} +<second> +- +- +- +- .* no answer since ", peers.Output);
 
-        // On a busy machine others are late for a moment, and are named too.
+        // Polls, because on a busy machine other nodes can briefly time out and be reported too.
         static async Task<ToolCall> UntilAsync(string[] arguments, int code, string text)
         {
             var began = Stopwatch.GetTimestamp();
@@ -169,7 +169,7 @@ public sealed class TopTests
         ["top", "--network", "e2e-top", "--listen", "127.0.0.1:0", "--peer", address, "--wait", "300s", .. options];
 }
 
-/// <summary>A terminal in which a program runs, by tmux.</summary>
+/// <summary>Runs a program in a tmux terminal.</summary>
 internal sealed class Terminal : IAsyncDisposable
 {
     private readonly string _socket = $"mosaik-{Environment.ProcessId}-{Guid.NewGuid():N}";
@@ -184,7 +184,7 @@ internal sealed class Terminal : IAsyncDisposable
         return terminal;
     }
 
-    /// <summary>Waits until the screen has all texts.</summary>
+    /// <summary>Waits until the screen shows all <paramref name="texts"/>.</summary>
     public async Task<string> ShowsAsync(params string[] texts)
     {
         var began = Stopwatch.GetTimestamp();
@@ -200,7 +200,7 @@ internal sealed class Terminal : IAsyncDisposable
 
     public Task PressAsync(string key) => TmuxAsync("send-keys", key);
 
-    /// <summary>Waits until the program has ended, and with it the terminal.</summary>
+    /// <summary>Waits until the program has exited, which closes the terminal.</summary>
     public async Task EndsAsync()
     {
         var began = Stopwatch.GetTimestamp();

@@ -3,11 +3,11 @@ using System.Net.Http.Json;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary>One trace shows what became of a request, in all processes that had to do with it.</summary>
+/// <summary>One distributed trace follows a request through all processes that handle it.</summary>
 [Slow]
 public sealed class TraceTests
 {
-    private const string Client = "00f067aa0ba902b7"; // the span of who sends the orders
+    private const string Client = "00f067aa0ba902b7"; // the id of the client's span
 
     [Fact]
     public async Task An_order_is_followed_from_its_request_through_the_leader_to_all_replicas()
@@ -19,7 +19,7 @@ public sealed class TraceTests
         await using var second = Run(2);
         await using var third = Run(3);
 
-        // Each order has a trace of its own. The first ones may come before all replicas know each other, and one replica leads.
+        // Each order has its own trace. Repeat, because an order may arrive before all replicas are connected, or at the leader.
         List<(string Trace, string Replica)> orders = [];
         var patience = DateTime.UtcNow + BusyMachine.Patience;
         for (var replica = 1; !orders.Exists(IsComplete); replica = (replica % 3) + 1)
@@ -59,7 +59,7 @@ public sealed class TraceTests
             }
         }
 
-        // Taken by a follower, executed through the leader, applied by all.
+        // Whether a follower received the order, the leader committed it, and all replicas applied it.
         bool IsComplete((string Trace, string Replica) order)
         {
             var spans = receiver.Of(order.Trace);

@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace Mosaik.EndToEnd.Tests;
 
-/// <summary><c>mosaik ui</c> beside a running network, by plain HTTP and in a browser.</summary>
+/// <summary>Tests <c>mosaik ui</c> against a running network, over plain HTTP and in a browser.</summary>
 [Slow]
 public sealed class UiTests
 {
@@ -46,7 +46,7 @@ public sealed class UiTests
         using var unknown = await client.GetAsync(url + "secrets", TestContext.Current.CancellationToken);
         Assert.Equal(HttpStatusCode.NotFound, unknown.StatusCode);
 
-        // Pages that stay open leave room for requests.
+        // Open event streams are limited, so that other requests are still served.
         var pages = new List<HttpResponseMessage>();
         for (var i = 0; i < 64; i++)
             pages.Add(await client.GetAsync(url + "events", HttpCompletionOption.ResponseHeadersRead, limit.Token));
@@ -91,7 +91,7 @@ public sealed class UiTests
     }
 }
 
-/// <summary>A headless Chromium with one page, asked over its debugging protocol.</summary>
+/// <summary>A headless Chromium with one page, controlled through the DevTools protocol.</summary>
 internal sealed class Browser : IAsyncDisposable
 {
     private readonly Process _process;
@@ -101,7 +101,7 @@ internal sealed class Browser : IAsyncDisposable
 
     private Browser(Process process, string profile) => (_process, _profile) = (process, profile);
 
-    /// <summary>Where it is installed; null = nowhere.</summary>
+    /// <summary>The browser's executable, or null if none is installed.</summary>
     public static string? Path { get; } = new[] { "/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome" }.FirstOrDefault(File.Exists);
 
     public static async Task<Browser> OpenAsync(string url)
@@ -161,7 +161,7 @@ internal sealed class Browser : IAsyncDisposable
             line = await _process.StandardError.ReadLineAsync().WaitAsync(BusyMachine.Patience);
         while (line?.StartsWith(mark, StringComparison.Ordinal) == false);
         Assert.NotNull(line);
-        _ = _process.StandardError.ReadToEndAsync(); // so that it never waits for a reader
+        _ = _process.StandardError.ReadToEndAsync(); // drain the pipes, so that the browser never blocks
         _ = _process.StandardOutput.ReadToEndAsync();
         using var client = new HttpClient();
         var began = Stopwatch.GetTimestamp();

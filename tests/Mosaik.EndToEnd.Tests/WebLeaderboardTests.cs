@@ -27,7 +27,7 @@ public sealed class WebLeaderboardTests
         Assert.Equal(HttpStatusCode.BadRequest, refused.StatusCode);
         Assert.Contains("new EventSource('live')", await client.GetStringAsync(UrlOf(1, "")), StringComparison.Ordinal);
 
-        // Open pages do not keep the servers from ending.
+        // Open event streams do not block the shutdown.
         servers.Interrupt();
         Assert.True(await servers.ExitAsync() == 0, servers.Errors + servers.Output);
 
@@ -35,7 +35,7 @@ public sealed class WebLeaderboardTests
 
         Task PutAsync(int instance, string player, int points) => PutScoreAsync(client, UrlOf(instance, "scores"), new Score(player, points));
 
-        // What the page listens to, as soon as the server answers.
+        // Opens the page's event stream, and retries until the server is up.
         async Task<StreamReader> LiveAsync(int instance)
         {
             for (var patience = DateTime.UtcNow + BusyMachine.Patience; DateTime.UtcNow < patience; await Task.Delay(100))
@@ -68,13 +68,13 @@ public sealed class WebLeaderboardTests
         await PutScoreAsync(client, new Uri($"http://127.0.0.1:{http + 2}/scores"), new Score(markup, 90));
         await browser.UntilAsync("document.getElementById('rows').innerText", text => text.StartsWith(markup + "\t90\t", StringComparison.Ordinal));
 
-        // And back, by the form of the page, which says when nobody leads.
+        // Now submit a score through the page's form. It is resubmitted until it appears, because it fails while there is no leader.
         await browser.UntilAsync(
             "player.value = 'ann'; points.value = '70'; form.requestSubmit(); document.getElementById('rows').innerText",
             static text => text.Contains("ann\t70\t", StringComparison.Ordinal));
     }
 
-    /// <summary>As every client does: again, while nobody leads.</summary>
+    /// <summary>Submits a score, and retries while there is no leader.</summary>
     private static async Task PutScoreAsync(HttpClient client, Uri scores, Score score)
     {
         HttpStatusCode status;
@@ -87,7 +87,7 @@ public sealed class WebLeaderboardTests
         Assert.Equal(HttpStatusCode.NoContent, status);
     }
 
-    /// <summary>Reads events until one has these texts in its cells, the times left out.</summary>
+    /// <summary>Reads events until the table cells of an event equal <paramref name="cells"/>, ignoring the time column.</summary>
     private static async Task SeesAsync(StreamReader live, params string[] cells)
     {
         using var patience = new CancellationTokenSource(BusyMachine.Patience);

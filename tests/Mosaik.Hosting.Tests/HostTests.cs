@@ -112,7 +112,7 @@ public sealed class HostTests
                 s.AddMosaik("shop", options =>
                 {
                     stop.Cancel();
-                    return options with { OnlineTimeout = TimeSpan.FromMinutes(5) }; // it waits for the relay, which says nothing
+                    return options with { OnlineTimeout = TimeSpan.FromMinutes(5) }; // the start waits for the relay, which never responds
                 });
             },
             $"Relays:0=http://{mute.LocalEndpoint}");
@@ -133,7 +133,7 @@ public sealed class HostTests
         await second.StartAsync(TestContext.Current.CancellationToken);
         await second.Services.GetRequiredService<Group<Unit, Unit, Unit>>().When.Online();
 
-        // On a busy machine the lead may have moved by itself.
+        // On a busy machine, leadership may already have moved.
         var leader = await runs.RunsInOneAsync();
         var follower = leader == first ? second : first;
         await Hosts.EndAsync(leader);
@@ -148,7 +148,7 @@ public sealed class HostTests
                 s =>
                 {
                     s.AddSingleton(runs);
-                    s.AddSingleton(_ => new Owner(host!)); // asked for once the host runs
+                    s.AddSingleton(_ => new Owner(host!)); // resolved only after the host has started
                     s.AddMosaik("shop").AddGroup("jobs").AddLeaderOnly<Job>("jobs");
                 },
                 [.. settings, "Groups:jobs:Key=" + Hosts.GroupKey]);

@@ -6,7 +6,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Hosting.Tests;
 
-/// <summary>Hosts on loopback whose settings are given as in a file.</summary>
+/// <summary>Builds hosts on loopback with in-memory configuration.</summary>
 internal static class Hosts
 {
     public const string GroupKey = "a key that only tests have";
@@ -29,21 +29,21 @@ internal static class Hosts
         return $"{local.Id}@{local.Address.EndPoints.First()}";
     }
 
-    /// <summary>What the health checks with a tag say.</summary>
+    /// <summary>Runs the health checks that have a tag.</summary>
     public static Task<HealthReport> CheckAsync(IHost host, string tag) =>
         host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(r => r.Tags.Contains(tag));
 
-    /// <summary>For a group of one, whose first election nobody needs to wait for.</summary>
+    /// <summary>Speeds up the first election of a single-member group.</summary>
     public static GroupOptions Alone(GroupOptions options) => options with
     {
         Consensus = new ConsensusOptions { BootstrapDelay = TimeSpan.FromMilliseconds(1), ElectionTimeout = TimeSpan.FromMilliseconds(700) },
     };
 
-    /// <summary>For a node to whose goodbye nobody listens.</summary>
+    /// <summary>Skips the wait that lets a leave notification reach peers at shutdown.</summary>
     public static NetworkOptions Curt(NetworkOptions options) =>
         options with { Discovery = options.Discovery with { GracefulDepartureWindow = TimeSpan.Zero } };
 
-    /// <summary>Ends a host as a program does.</summary>
+    /// <summary>Stops and disposes a host.</summary>
     public static async Task EndAsync(IHost host)
     {
         await host.StopAsync();

@@ -7,7 +7,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Hosting.Tests;
 
-/// <summary>Leader-only services that fail, or do not stop. The host's clock is the test's; the node keeps the real one.</summary>
+/// <summary>Leader-only services that fail or do not stop. The host uses a fake clock, and the node uses the real one.</summary>
 public sealed class LeaderOnlyTests : IDisposable
 {
     private readonly Lines _lines = new();

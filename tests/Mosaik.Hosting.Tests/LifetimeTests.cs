@@ -9,7 +9,7 @@ using Mosaik.Groups;
 
 namespace Mosaik.Hosting.Tests;
 
-/// <summary>How a node starts and ends with its host.</summary>
+/// <summary>A node starts and stops with its host.</summary>
 public sealed class LifetimeTests
 {
     private const string Key = "Groups:counter:Key=" + Hosts.GroupKey;
@@ -21,7 +21,7 @@ public sealed class LifetimeTests
     {
         using var mute = new TcpListener(IPAddress.Loopback, 0);
         mute.Start();
-        var stands = new FakeTimeProvider(DateTimeOffset.UtcNow); // whatever waits, waits for ever
+        var stands = new FakeTimeProvider(DateTimeOffset.UtcNow); // no timeout can expire
         using var host = Hosts.Build(
             s => s.AddMosaik("shop", o => Hosts.Curt(o) with { TimeProvider = stands }),
             [$"Relays=http://{mute.LocalEndpoint}", .. isRelayOnly ? (string[])["RelayOnly=on", "Listen="] : []]);
@@ -132,7 +132,7 @@ public sealed class LifetimeTests
             host = Hosts.Build(
                 s =>
                 {
-                    s.AddSingleton(runs).AddSingleton(_ => new Owner(host!)); // asked for once the host runs
+                    s.AddSingleton(runs).AddSingleton(_ => new Owner(host!)); // resolved only after the host has started
                     s.Configure<HostOptions>(static o => o.ShutdownTimeout = Timeout.InfiniteTimeSpan);
                     s.AddHostedService(_ => new Scripted((step, _) => step == "stop" ? goesOn.Task : Task.CompletedTask));
                     s.AddMosaik("shop").AddGroup("counter", static _ => new Counter(), static o => o with { RepeatableCalls = true })

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Hosting.Tests;
 
-/// <summary>What a host logs.</summary>
+/// <summary>Captures the log messages of a host.</summary>
 internal sealed class Lines : ConcurrentQueue<string>, ILoggerProvider, ILogger
 {
     /// <summary>The tests of a process share the thread pool, so this event says nothing about the host under test.</summary>
@@ -11,10 +11,10 @@ internal sealed class Lines : ConcurrentQueue<string>, ILoggerProvider, ILogger
 
     private TaskCompletionSource _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Those that are warnings or worse.</summary>
+    /// <summary>The messages at level Warning or above.</summary>
     public ConcurrentQueue<string> Alarms { get; } = new();
 
-    /// <summary>Waits until so many lines have a text.</summary>
+    /// <summary>Waits until <paramref name="count"/> messages contain <paramref name="text"/>.</summary>
     public async Task UntilAsync(string text, int count = 1)
     {
         using var patience = new CancellationTokenSource(BusyMachine.Patience);

@@ -14,7 +14,7 @@ using Microsoft.Extensions.Options;
 
 namespace Mosaik.Hosting.Tests;
 
-/// <summary>The page and the health check of the whole network in an application.</summary>
+/// <summary>The web dashboard and the network health check in an application.</summary>
 public sealed class PageTests
 {
     [Fact]

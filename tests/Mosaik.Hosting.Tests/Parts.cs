@@ -7,7 +7,7 @@ namespace Mosaik.Hosting.Tests;
 [GenerateShape]
 public sealed partial record Sale(string Item, int Count);
 
-/// <summary>Adds up, and replies with the sum.</summary>
+/// <summary>A state machine that adds each command to a sum, and replies with the sum.</summary>
 internal sealed class Counter : IStateMachine<int, Unit, int, int>
 {
     private int _sum;
@@ -34,7 +34,7 @@ internal sealed class Counting(Group<int, Unit, int, int> group) : BackgroundSer
     }
 }
 
-/// <summary>A service that does what a test says.</summary>
+/// <summary>A hosted service that calls a test's delegate at each lifecycle step.</summary>
 internal sealed class Scripted(Func<string, CancellationToken, Task> step) : IHostedLifecycleService, IAsyncDisposable
 {
     public Task StartingAsync(CancellationToken cancellationToken) => step("starting", cancellationToken);
@@ -52,7 +52,7 @@ internal sealed class Scripted(Func<string, CancellationToken, Task> step) : IHo
     public ValueTask DisposeAsync() => new(step("dispose", CancellationToken.None));
 }
 
-/// <summary>Where the job runs.</summary>
+/// <summary>Tracks the hosts in which <see cref="Job"/> is running.</summary>
 internal sealed class Runs
 {
     private readonly Lock _lock = new();
@@ -117,7 +117,7 @@ internal sealed class Job(Runs runs, Owner owner) : BackgroundService
     }
 }
 
-/// <summary>What a slow service tells.</summary>
+/// <summary>Signals when <see cref="SlowStart"/> enters and leaves its start method.</summary>
 internal sealed class Starting
 {
     public TaskCompletionSource HasBegun { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -125,7 +125,7 @@ internal sealed class Starting
     public TaskCompletionSource HasEnded { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 }
 
-/// <summary>Waits in its start for something that does not come.</summary>
+/// <summary>A hosted service whose start blocks until it is cancelled.</summary>
 internal sealed class SlowStart(Starting starting) : IHostedService
 {
     public async Task StartAsync(CancellationToken cancellationToken)

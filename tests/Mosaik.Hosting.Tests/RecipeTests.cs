@@ -42,7 +42,7 @@ public sealed partial class RecipeTests : IDisposable
 
     private static IPAddress AddressOf(int replica) => new([10, 1, 0, (byte)replica]);
 
-    /// <summary>Machines have a name each; the name of all exists where the recipe makes it.</summary>
+    /// <summary>A fake DNS. Each host has its own name. The name for all replicas resolves only if the recipe defines it.</summary>
     private static Task<IPAddress[]> LookUp(string recipe, string name) => Task.FromResult<IPAddress[]>(
         name is ['s', 'h', 'o', 'p', '-', >= '1' and <= '3' and var digit] ? [AddressOf(digit - '0')]
         : recipe.Contains($"aliases: [ {name} ]", StringComparison.Ordinal) || recipe.Contains($"serviceName: {name}", StringComparison.Ordinal)

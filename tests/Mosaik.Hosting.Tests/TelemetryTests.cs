@@ -48,7 +48,7 @@ public sealed class TelemetryTests
         protected override void OnAdded(MetricSnapshot item) => names.Enqueue(item.Name);
     }
 
-    /// <summary>Tells of each item and keeps none.</summary>
+    /// <summary>Passes each added item to a callback instead of storing it.</summary>
     private abstract class Collection<T> : System.Collections.ObjectModel.Collection<T>
     {
         protected abstract void OnAdded(T item);

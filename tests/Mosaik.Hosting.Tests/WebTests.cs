@@ -12,7 +12,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Tests;
 
-/// <summary>What clients and orchestrators hear of a replica in ASP.NET Core.</summary>
+/// <summary>The error responses and health endpoints of a replica in ASP.NET Core.</summary>
 public sealed class WebTests : IDisposable
 {
     private readonly Lines _lines = new();

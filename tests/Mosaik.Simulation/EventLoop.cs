@@ -2,14 +2,10 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation;
 
-/// <summary>
-/// Virtual time and the queue of what happens when: events in order of their time, events of
-/// one time in the order in which they were put in.
-/// </summary>
+/// <summary>A discrete event loop in virtual time. Events with the same time run in the order in which they were scheduled.</summary>
 /// <remarks>
-/// A run ends when the world says so, at a violation, or when a million events pass without time advancing. All
-/// randomness of a world comes from named streams of one seed, so that a draw more in one place shifts nothing in
-/// another.
+/// A run stops when its condition is met, at a violation, or after a million events without time advancing. All randomness comes from named
+/// streams of one seed, so that an extra draw in one stream does not affect the others.
 /// </remarks>
 internal sealed class EventLoop
 {
@@ -28,26 +24,26 @@ internal sealed class EventLoop
     /// <summary>The root of all randomness.</summary>
     public SimulationRandom Random { get; }
 
-    /// <summary>The time of the world; nodes have clocks of their own.</summary>
+    /// <summary>The global virtual time. Nodes have their own clocks.</summary>
     public TimeSpan Now { get; private set; }
 
     /// <summary>Events handled.</summary>
     public long Step { get; private set; }
 
-    /// <summary>The fingerprint.</summary>
+    /// <summary>The event trace, whose hash identifies the run.</summary>
     public EventTrace Trace { get; } = new();
 
-    /// <summary>What was injected.</summary>
+    /// <summary>The counts of injected faults.</summary>
     public FaultCounters Faults { get; } = new();
 
-    /// <summary>True when someone reads the log.</summary>
+    /// <summary>Whether logging is enabled.</summary>
     public bool IsLogging => _options.Log is not null;
 
-    /// <summary>Puts an event in; times in the past mean now.</summary>
+    /// <summary>Schedules an event. A time in the past means now.</summary>
     public void Schedule(TimeSpan at, Action action) =>
         _queue.Enqueue(action, (Math.Max(at.Ticks, Now.Ticks), _sequence++));
 
-    /// <summary>Something happened: part of the fingerprint, a line of the log.</summary>
+    /// <summary>Adds an event to the trace and the log.</summary>
     public void Record(int node, string kind, ulong argument = 0, ReadOnlySpan<byte> bytes = default)
     {
         Trace.Add(Step, Now, node, kind, argument, bytes);
@@ -55,10 +51,10 @@ internal sealed class EventLoop
             Log($"n{node} {kind} {argument:x} ({bytes.Length} B)");
     }
 
-    /// <summary>A line of the log. Check <see cref="IsLogging"/> before building the text.</summary>
+    /// <summary>Writes a log line. Check <see cref="IsLogging"/> before building the text.</summary>
     public void Log(string line) => _options.Log?.WriteLine($"{Step,8} {Now.TotalSeconds,12:f6} {line}");
 
-    /// <summary>Runs until there is nothing left, the condition holds, or the step asked for is reached.</summary>
+    /// <summary>Runs until the queue is empty, the condition holds, or the step limit is reached.</summary>
     public void Run(Func<bool> isOver)
     {
         while (!isOver() && _queue.TryDequeue(out var action, out var key))

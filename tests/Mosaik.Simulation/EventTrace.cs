@@ -4,8 +4,8 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation;
 
 /// <summary>
-/// The fingerprint of a run: XXH3-64 over (step, virtual time, node, event, bytes of the event), chained, and the last
-/// events of each node for the message of a failure.
+/// The fingerprint of a run: a chained XXH3-64 hash over each event's step, virtual time, node, kind and bytes. It also keeps the recent
+/// events of each node for failure messages.
 /// </summary>
 internal sealed class EventTrace
 {
@@ -15,7 +15,6 @@ internal sealed class EventTrace
     /// <summary>The hash so far.</summary>
     public ulong Hash { get; private set; }
 
-    /// <summary>Takes an event in.</summary>
     public void Add(long step, TimeSpan now, int node, string kind, ulong argument, ReadOnlySpan<byte> bytes)
     {
         Span<byte> block = stackalloc byte[6 * sizeof(ulong)];

@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Mosaik.Simulation;
 
-/// <summary>Everything out of the ordinary that a plan can ask for.</summary>
+/// <summary>The faults and unusual events that a plan can inject.</summary>
 internal enum FaultKind
 {
     Loss,
@@ -84,7 +84,7 @@ internal enum FaultKind
     MergeOutOfOrder,
 }
 
-/// <summary>How often each fault really happened, so that a clean run can be told from an idle one.</summary>
+/// <summary>Counts the faults that actually occurred, to show that a passing run was not simply fault-free.</summary>
 internal sealed class FaultCounters
 {
     private static readonly FaultKind[] Kinds = Enum.GetValues<FaultKind>();

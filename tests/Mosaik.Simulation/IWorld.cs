@@ -1,50 +1,50 @@
 namespace Mosaik.Simulation;
 
-/// <summary>One kind of simulated world: a run is a function of its seed.</summary>
+/// <summary>One kind of simulation. Its runs are deterministic functions of their seeds.</summary>
 internal interface IWorld
 {
     /// <summary>The name on the command line.</summary>
     string Name { get; }
 
-    /// <summary>The version of the plan: it changes whenever the same seed would mean another run.</summary>
+    /// <summary>The version of the plan. It changes whenever the same seed would produce a different run.</summary>
     int Plan { get; }
 
     /// <summary>One line about what is simulated.</summary>
     string Summary { get; }
 
-    /// <summary>How many seeds it runs where all worlds run so many: fewer, if one of its seeds is expensive.</summary>
+    /// <summary>The number of seeds that this world runs in <c>run all</c>. Expensive worlds run fewer than <paramref name="seeds"/>.</summary>
     int SeedsAmongAll(int seeds) => seeds;
 
-    /// <summary>Runs one seed to its end, to its first violation, or to a step.</summary>
+    /// <summary>Runs one seed to completion, to its first violation, or to the step limit.</summary>
     RunResult Run(ulong seed, RunOptions options);
 }
 
-/// <summary>How far to run, and where to tell about it.</summary>
+/// <summary>The step limit and the log of a run.</summary>
 /// <param name="Until">Stop before this step; null = to the end.</param>
 /// <param name="Log">Every event as a line; null = none.</param>
 internal sealed record RunOptions(long? Until = null, TextWriter? Log = null)
 {
-    /// <summary>To the end, silently.</summary>
+    /// <summary>No step limit and no log.</summary>
     public static RunOptions Default { get; } = new();
 }
 
-/// <summary>What a run was.</summary>
+/// <summary>The result of a run.</summary>
 /// <param name="Seed">The seed.</param>
 /// <param name="Steps">Events handled.</param>
-/// <param name="VirtualTime">How long it took in its own time.</param>
+/// <param name="VirtualTime">The elapsed virtual time.</param>
 /// <param name="TraceHash">The fingerprint of everything that happened.</param>
-/// <param name="Faults">What was injected.</param>
+/// <param name="Faults">The counts of injected faults.</param>
 /// <param name="Violation">The first broken invariant; null = none.</param>
 internal sealed record RunResult(
     ulong Seed, long Steps, TimeSpan VirtualTime, ulong TraceHash, FaultCounters Faults, Violation? Violation)
 {
-    /// <summary>What was measured, for people.</summary>
+    /// <summary>Human-readable measurements.</summary>
     public IReadOnlyList<string> Notes { get; init; } = [];
 }
 
 /// <summary>A broken invariant.</summary>
 /// <param name="Invariant">Its name: a few words that say what has to hold.</param>
-/// <param name="Detail">What was seen, and what had to be.</param>
+/// <param name="Detail">The actual and the expected behavior.</param>
 /// <param name="Recent">The last events, oldest first.</param>
 internal sealed record Violation(string Invariant, string Detail, IReadOnlyList<string> Recent);
 
@@ -54,6 +54,6 @@ internal sealed class InvariantViolationException(string invariant, string detai
     /// <summary>The name of the invariant.</summary>
     public string Invariant { get; } = invariant;
 
-    /// <summary>What was seen.</summary>
+    /// <summary>The actual and the expected behavior.</summary>
     public string Detail { get; } = detail;
 }

@@ -8,7 +8,9 @@ using Mosaik.Simulation.Disks;
 
 namespace Mosaik.Simulation;
 
-/// <summary>The data directory of a whole node: slow while there are faults, and with limits so small that states are saved often.</summary>
+/// <summary>
+/// The simulated data directory of a full node. It is slow during the fault phase, and its small limits force frequent snapshots.
+/// </summary>
 /// <param name="world">The world.</param>
 /// <param name="node">The number of the node.</param>
 /// <param name="slowestFlush">The longest time that a disk operation takes, in milliseconds.</param>
@@ -27,10 +29,10 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
     /// <summary>The disk, for a script that prepares or inspects its files.</summary>
     public FakeDisk Disk => _disk ??= new FakeDisk(_random);
 
-    /// <summary>Whether an error is that of a process which went on for a moment after its crash.</summary>
+    /// <summary>Whether an error comes from a process that kept running briefly after its simulated crash.</summary>
     public static bool IsOfCrash(Exception? error) => error is StorageException { InnerException: KilledException } or KilledException;
 
-    /// <summary>For a process that starts.</summary>
+    /// <summary>Returns the disk setup for a starting process.</summary>
     /// <param name="isEmpty">Whether it gets a new disk.</param>
     /// <param name="clock">Its clock.</param>
     public DiskSetup Mount(bool isEmpty, TimeProvider clock)

@@ -6,12 +6,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Simulation;
 
 /// <summary>
-/// What worlds of whole nodes have in common: one thread, virtual time, the in-memory transport, a fingerprint, and the
-/// first broken invariant.
+/// The base of simulations with full nodes: one thread, virtual time, the in-memory transport, an event trace, and the first violation.
 /// </summary>
 /// <remarks>
-/// A world is a scenario that starts nodes, troubles them and judges what they do through their public interface. It
-/// ends when the scenario does, at the first violation, or at the step asked for.
+/// A world is a scenario that starts nodes, injects faults, and checks the nodes through their public API. A run stops when the scenario
+/// completes, at the first violation, or at the step limit.
 /// </remarks>
 internal abstract class NodeWorld : IDisposable
 {
@@ -48,10 +47,10 @@ internal abstract class NodeWorld : IDisposable
     /// <summary>The first broken invariant.</summary>
     public (string Invariant, string Detail)? Violation { get; private set; }
 
-    /// <summary>Whether faults are over: everybody is calm, and what must be true in the end becomes so.</summary>
+    /// <summary>Whether the fault phase is over, so that the nodes must converge.</summary>
     public bool IsQuiet { get; protected set; }
 
-    /// <summary>Whether clients are to end.</summary>
+    /// <summary>Whether clients must stop.</summary>
     public bool IsStopping { get; protected set; }
 
     public bool IsLogging => _options.Log is not null;
@@ -93,14 +92,14 @@ internal abstract class NodeWorld : IDisposable
         return new RunResult(seed, Scheduler.Steps, Scheduler.Now, Trace.Hash, Faults, violation);
     }
 
-    /// <summary>An invariant is broken; only the first one counts.</summary>
+    /// <summary>Reports a violated invariant. Only the first violation is kept.</summary>
     public void Fail(string invariant, string detail)
     {
         Violation ??= (invariant, detail);
         Log($"VIOLATION {invariant}: {detail}");
     }
 
-    /// <summary>Something happened: part of the fingerprint and of the last events.</summary>
+    /// <summary>Adds an event to the trace and the log.</summary>
     public void Record(int node, string kind, long argument = 0)
     {
         Trace.Add(Scheduler.Steps, Now, node, kind, (ulong)argument, default);
@@ -108,20 +107,19 @@ internal abstract class NodeWorld : IDisposable
             Log($"{NameOf(node)} {kind} {argument}");
     }
 
-    /// <summary>A line of the log.</summary>
     public void Log(string line) => _options.Log?.WriteLine($"{Scheduler.Steps,8} {Now.TotalSeconds,12:f6} {line}");
 
-    /// <summary>A node has logged an error: something that it does not expect to happen.</summary>
+    /// <summary>Called when a node logs an error. By default, this is a violation.</summary>
     public virtual void OnError(string node, string message, Exception? exception) =>
         Fail("EXCEPTION", $"{node} logs an error: {message} {exception}");
 
-    /// <summary>A node has logged something above the steps of its protocols.</summary>
+    /// <summary>Called when a node logs an event at level Information or above.</summary>
     public virtual void OnEvent(string node, int id)
     {
-        // Faults cause many.
+        // Ignored by default, because faults cause many events.
     }
 
-    /// <summary>Starts a loop of the world. What it does not catch is a violation.</summary>
+    /// <summary>Starts a background task. An unhandled exception is a violation.</summary>
     public Task Spawn(string what, Func<Task> body) => Scheduler.Start(async () =>
     {
         try
@@ -137,7 +135,7 @@ internal abstract class NodeWorld : IDisposable
     public Task DelayAsync(TimeSpan duration) =>
         duration <= TimeSpan.Zero ? Task.CompletedTask : Task.Delay(duration, Time);
 
-    /// <summary>Whether a task ends within some time; what it throws is thrown.</summary>
+    /// <summary>Awaits a task, and reports a violation if it times out. The task's exceptions propagate.</summary>
     public async Task ExpectAsync(Task task, double seconds, string invariant, string what)
     {
         try
@@ -150,7 +148,7 @@ internal abstract class NodeWorld : IDisposable
         }
     }
 
-    /// <summary>Whether something becomes true within some time.</summary>
+    /// <summary>Polls a condition, and reports a violation if it does not become true in time.</summary>
     public async Task UntilAsync(Func<bool> condition, double seconds, string invariant, string what, TimeSpan? interval = null)
     {
         var end = Now + TimeSpan.FromSeconds(seconds);
@@ -185,7 +183,7 @@ internal abstract class NodeWorld : IDisposable
         return node;
     }
 
-    /// <summary>Two nodes exchange what they know, if they can.</summary>
+    /// <summary>Synchronizes the catalogs of two nodes, and ignores failures.</summary>
     public async Task SyncAsync(Network? a, Network? b)
     {
         if (a is null || b is null || a == b)
@@ -196,7 +194,7 @@ internal abstract class NodeWorld : IDisposable
         }
         catch (Exception e) when (e is MosaikException or TimeoutException or OperationCanceledException)
         {
-            // Cut off, crashed, leaving: the next round tries again.
+            // A node is partitioned, crashed or leaving. The next round retries.
         }
     }
 
@@ -204,12 +202,12 @@ internal abstract class NodeWorld : IDisposable
 
     protected abstract Task RunAsync();
 
-    /// <summary>The state of everybody, for the message of a failure.</summary>
+    /// <summary>Describes the state of all nodes for a failure message.</summary>
     protected abstract string Describe();
 
     protected virtual string NameOf(int node) => $"n{node}";
 
-    /// <summary>Everybody gets to know the next one, again and again; gossip and members bring the rest.</summary>
+    /// <summary>Periodically introduces each node to the next one. They discover the rest through gossip and group membership.</summary>
     protected async Task KeepInTouchAsync(int nodes, Func<int, Network?> network)
     {
         while (!IsStopping)
@@ -219,16 +217,16 @@ internal abstract class NodeWorld : IDisposable
         }
     }
 
-    /// <summary>The same, once.</summary>
+    /// <summary>Introduces each node to the next one, once.</summary>
     protected Task MeetAsync(int nodes, Func<int, Network?> network) =>
         Task.WhenAll(Enumerable.Range(0, nodes).Select(i => SyncAsync(network(i), network((i + 1) % nodes))));
 
-    /// <summary>When all nodes have gone nothing may be left of them (RE-1).</summary>
+    /// <summary>Checks that no connections or timers remain after all nodes have stopped (RE-1).</summary>
     protected async Task CheckNothingIsLeftAsync()
     {
         await UntilAsync(() => Transports.OpenConnections == 0, 40, "RE-1", "every connection has ended");
 
-        // Dials in memory are given up after 10 s; the silence of a crashed peer takes 30 s.
+        // In-memory connection attempts time out after 10 s, and connections to a crashed peer after 30 s.
         await DelayAsync(TimeSpan.FromSeconds(40));
         if (Scheduler.PendingTimers > 0)
             Fail("RE-1", $"{Scheduler.PendingTimers} timers are left when all nodes have gone");

@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace Mosaik.Simulation;
 
-/// <summary>Runs seeds, prints what fails, and checks that runs can be repeated.</summary>
+/// <summary>Runs seeds, prints failures, and checks that runs are deterministic.</summary>
 internal static class Runner
 {
     private const int ViolationExitCode = 1;
@@ -19,7 +19,7 @@ internal static class Runner
         WorldTally[] worlds = [.. Worlds.All.Select(world => new WorldTally(world, from, world.SeedsAmongAll(count)))];
         WorldTally[] all = [.. worlds, .. RegressionSeeds.Tallies()];
         var replays = new int[worlds.Length];
-        // The replays begin: each takes as long as many seeds.
+        // Start the determinism checks first, because each takes as long as many seeds.
         Workers.Run(threads, worlds
             .Select((world, i) => (Action)(() => replays[i] = CheckDeterminism(world.World, from, ReplayedSeeds)))
             .Concat(all.SelectMany(static world => Seeds(world))));
@@ -49,7 +49,7 @@ internal static class Runner
             ForgetLargeWorld();
         }));
 
-    /// <summary>What a thousand nodes leave behind is collected late: the next ones would grow beside it.</summary>
+    /// <summary>Forces a collection. Otherwise the garbage of a thousand nodes would still occupy memory while the next run grows.</summary>
     private static void ForgetLargeWorld()
     {
         if (GC.GetTotalMemory(forceFullCollection: false) > LargeWorldBytes)
@@ -70,9 +70,7 @@ internal static class Runner
         return result.Violation is null ? 0 : ViolationExitCode;
     }
 
-    /// <summary>
-    /// Each seed twice in this process and once in another, which has other hash seeds.
-    /// </summary>
+    /// <summary>Runs each seed twice in this process and once in another, which has different hash seeds, and compares the traces.</summary>
     public static int CheckDeterminism(IWorld world, ulong from, int count)
     {
         var others = TracesOfOtherProcess(world, from, count);

@@ -31,7 +31,7 @@ internal sealed class TransportTap(ITransport inner) : ITransport
             connection.Abort(CloseCode.UnexpectedClose, "");
     }
 
-    /// <summary>Breaks the connections that this node has dialled to a peer for bonds, be it for one or for all.</summary>
+    /// <summary>Aborts the dedicated and shared bond connections that this node has opened to a peer.</summary>
     public void BreakBonds(PeerId peer)
     {
         Break(peer, WireProtocol.Groups.Alpn);

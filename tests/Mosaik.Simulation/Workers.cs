@@ -1,11 +1,11 @@
 namespace Mosaik.Simulation;
 
-/// <summary>Threads that take one piece of work after the other: none is idle while there is any.</summary>
+/// <summary>A minimal thread pool that pulls work items from one sequence.</summary>
 internal static class Workers
 {
-    /// <summary>Does all of it.</summary>
-    /// <param name="threads">How many pieces are under way at a time.</param>
-    /// <param name="work">The pieces; the next one is asked for when a thread is free, by one of them at a time.</param>
+    /// <summary>Runs all work items, and blocks until they are done.</summary>
+    /// <param name="threads">The number of threads.</param>
+    /// <param name="work">The work items. They are enumerated lazily, under a lock.</param>
     public static void Run(int threads, IEnumerable<Action> work)
     {
         using var pieces = work.GetEnumerator();

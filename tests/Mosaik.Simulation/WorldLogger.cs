@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Simulation;
 
-/// <summary>What a node logs, as lines of the run's log; errors are judged whether anybody reads or not.</summary>
+/// <summary>Forwards a node's log to the run's log. Errors are reported to the world even if logging is off.</summary>
 internal sealed class WorldLogger(NodeWorld world, string node) : ILoggerFactory, ILogger
 {
     public ILogger CreateLogger(string categoryName) => this;

@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace Mosaik.Simulation;
 
-/// <summary>Adds up what the seeds of one world did, whichever threads run them.</summary>
+/// <summary>Aggregates the results of one world's seeds across threads.</summary>
 internal sealed class WorldTally(IWorld world, ulong from, int count)
 {
     private const int FailuresPrinted = 10;
@@ -13,7 +13,6 @@ internal sealed class WorldTally(IWorld world, ulong from, int count)
     private TimeSpan _virtualTime;
     private TimeSpan _took;
 
-    /// <summary>The world.</summary>
     public IWorld World => world;
 
     /// <summary>How many seeds are to be run.</summary>
@@ -22,9 +21,9 @@ internal sealed class WorldTally(IWorld world, ulong from, int count)
     /// <summary>How many of them have broken an invariant.</summary>
     public long Violations { get; private set; }
 
-    /// <summary>Runs one of them.</summary>
-    /// <param name="index">Its place, from 0.</param>
-    /// <param name="seen">Is told of the result.</param>
+    /// <summary>Runs one seed.</summary>
+    /// <param name="index">The zero-based offset from the first seed.</param>
+    /// <param name="seen">Receives the result and the elapsed time.</param>
     public void Run(int index, Action<RunResult, TimeSpan>? seen)
     {
         var watch = Stopwatch.StartNew();
@@ -42,7 +41,7 @@ internal sealed class WorldTally(IWorld world, ulong from, int count)
         }
     }
 
-    /// <summary>One line for all of them. Seconds and events per second are those of one thread.</summary>
+    /// <summary>Returns the summary line. Seconds are summed over all threads, so events per second is the rate of one thread.</summary>
     public override string ToString()
     {
         var seconds = _took.TotalSeconds;

@@ -39,7 +39,7 @@ internal static class Worlds
         new DisksWorldKind("voters"), new DisksWorldKind("memory"), new GroupsWorldKind(hasDisks: true), new CollectionsWorldKind(CollectionsVariant.Disks),
     ];
 
-    /// <summary>The world of a name.</summary>
+    /// <summary>Returns the world with this name, or null.</summary>
     public static IWorld? Find(string name) => All.FirstOrDefault(world => world.Name == name)
         ?? Variants.FirstOrDefault(world => world.Name == name) ?? (IWorld?)DiscoveryWorldKind.Find(name) ?? RaftWorldKind.Find(name);
 }

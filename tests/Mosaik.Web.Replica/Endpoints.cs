@@ -11,7 +11,7 @@ using ZiggyCreatures.Caching.Fusion;
 
 namespace Mosaik.Web.Replica;
 
-/// <summary>What a test can ask of each piece. All are GET, and answer with text.</summary>
+/// <summary>The test endpoints of each integration. All use GET and return text.</summary>
 internal static class Endpoints
 {
     public static void MapPieces(this WebApplication app)
@@ -50,7 +50,7 @@ internal static class Endpoints
         });
     }
 
-    /// <summary>A request brings what the database would say now, and is answered with that or with what the cache has kept.</summary>
+    /// <summary>The <c>Source</c> header stands in for the database. The response is the cached value, or that header on a miss.</summary>
     private static void MapCaches(WebApplication app)
     {
         app.MapGet("/hybrid/{key}", static (string key, [FromHeader] string source, HybridCache cache) =>
@@ -62,7 +62,7 @@ internal static class Endpoints
         app.MapGet("/fusion/{key}/remove", static (string key, IFusionCache cache) => cache.RemoveAsync(key, static o => o.SkipBackplaneNotifications = false));
     }
 
-    /// <summary>One lock; the answer is its fencing token, or nothing.</summary>
+    /// <summary>Maps one lock. The response is its fencing token, or empty if it was not acquired.</summary>
     private static void MapLock(WebApplication app)
     {
         MosaikLockHandle? held = null;
@@ -71,7 +71,7 @@ internal static class Endpoints
             held = (MosaikLockHandle?)await locks.TryAcquireLockAsync("job", TimeSpan.FromSeconds(seconds));
             return $"{held?.FencingToken}";
         });
-        app.MapGet("/unlock", () => held!.DisposeAsync()); // asked only of its holder
+        app.MapGet("/unlock", () => held!.DisposeAsync()); // tests call this only on the holder
     }
 }
 

@@ -1,5 +1,5 @@
-// A replica of a web service that has every piece of docs/web at once, through the public API alone. It writes "node ADDRESS", then "url URL"
-// when it listens, and stops in good order when its input ends. Time-outs are long enough for a machine that is busy with other things.
+// A replica of a web service that uses all integrations of docs/web, through the public API only. It prints "node ADDRESS", then "url URL"
+// when it listens, and shuts down gracefully when stdin closes. Timeouts are long enough for a busy machine.
 using System.Net;
 using Microsoft.AspNetCore.DataProtection;
 using Mosaik;
@@ -31,7 +31,7 @@ services.AddMosaik("shop", o => settings.GetValue<bool>("CanBeCut") ? o with { S
 services.AddSignalR(static o => o.ClientTimeoutInterval = o.HandshakeTimeout = BusyMachine.Patience).AddMosaik();
 services.AddSession(static o => o.IOTimeout = BusyMachine.Patience).AddMosaikCache(o => o with { ResponseTimeout = silence });
 services.AddDataProtection().SetApplicationName("shop").PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience });
-services.AddAuthentication().AddCookie(static o => o.Cookie.Path = "/visit"); // the output cache keeps nothing for those who are logged in
+services.AddAuthentication().AddCookie(static o => o.Cookie.Path = "/visit"); // the output cache skips authenticated requests
 services.AddHybridCache(o => o.DefaultEntryOptions = new() { Expiration = hour, LocalCacheExpiration = hour }).AddMosaik();
 services.AddMosaikOutputCache(o => o.DefaultExpirationTimeSpan = hour);
 services.AddFusionCache().WithMosaikBackplane().WithDefaultEntryOptions(o => (o.Duration, o.SkipBackplaneNotifications) = (hour, true));
@@ -56,7 +56,7 @@ app.UseAuthentication().UseSession().UseOutputCache().UseRateLimiter();
 app.MapMosaikHealthChecks();
 app.MapReverseProxy();
 app.MapPieces();
-app.MapGet("/cut/{isCut}", (bool isCut) => cable!.IsCut = isCut); // asked only of one that can be cut
+app.MapGet("/cut/{isCut}", (bool isCut) => cable!.IsCut = isCut); // tests call this only if CanBeCut is set
 
 var node = app.Services.GetRequiredService<Network>().Local;
 Console.WriteLine($"node {node.Id}@{node.Address.EndPoints.First()}");

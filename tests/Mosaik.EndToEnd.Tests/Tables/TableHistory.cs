@@ -3,8 +3,9 @@ using System.Globalization;
 namespace Mosaik.EndToEnd.Tests.Tables;
 
 /// <summary>
-/// Judges the lines of TableClient. Each transfer also writes a log row, so the final table gives the serial order of all transfers, including
-/// those whose outcome no client learned. The history is linearizable if a replay in that order explains every result and respects real time.
+/// Checks the output of TableClient. Each transfer also writes a log row, so the final table gives the serial order of all transfers,
+/// including those whose outcome no client learned. The history is linearizable if a replay in that order explains every result and
+/// respects real time.
 /// </summary>
 /// <param name="fail">Receives the name of a broken invariant, and the details.</param>
 internal sealed class TableHistory(Action<string, string> fail)

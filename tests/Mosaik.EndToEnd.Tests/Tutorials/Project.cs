@@ -6,8 +6,8 @@ using Microsoft.CodeAnalysis.CSharp;
 namespace Mosaik.EndToEnd.Tests.Tutorials;
 
 /// <summary>
-/// What <c>dotnet new</c> makes and <c>dotnet run</c> builds. The compiler runs in this process, against the library beside the tests:
-/// a build for every step would take longer than all else.
+/// Emulates <c>dotnet new</c> and the build of <c>dotnet run</c>. It compiles in-process against the libraries in the test directory,
+/// because a real build for every step would dominate the test time.
 /// </summary>
 internal sealed class Project(string folder, bool isWeb)
 {
@@ -28,7 +28,7 @@ internal sealed class Project(string folder, bool isWeb)
 
     public void Write(string name, string code) => (_files[name], _built) = (code, null);
 
-    /// <summary>Adds an assembly that lies beside the tests, and those there that it needs.</summary>
+    /// <summary>References an assembly in the test directory, and its dependencies there.</summary>
     public void Refer(string assembly)
     {
         var path = Path.Combine(AppContext.BaseDirectory, assembly + ".dll");
@@ -39,7 +39,7 @@ internal sealed class Project(string folder, bool isWeb)
             Refer(needed.Name!); // a reference has one
     }
 
-    /// <summary>Compiles it, without a warning, unless nothing has changed.</summary>
+    /// <summary>Compiles the project if it has changed, and fails on any warning.</summary>
     /// <returns>The path of the program.</returns>
     public string Build()
     {

@@ -4,10 +4,12 @@ using System.Text.RegularExpressions;
 namespace Mosaik.EndToEnd.Tests.Tutorials;
 
 /// <summary>
-/// Does what a tutorial says, from top to bottom: saves its files, gives its commands, types its lines, and waits for what it says will be
-/// on the screen. A command or a listing that it does not understand fails.
+/// Executes a tutorial from top to bottom: saves its files, runs its commands, types its input, and waits for the output that it shows. An
+/// unknown command or listing fails the test.
 /// </summary>
-/// <remarks>The server is this host, ports are free ones on loopback, and systemd is played by starting what the unit names.</remarks>
+/// <remarks>
+/// The tutorial's server is mapped to free loopback ports. systemd is emulated by running the unit's <c>ExecStart</c> command.
+/// </remarks>
 internal sealed partial class Reader : IAsyncDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("mosaik-tutorial-");
@@ -19,7 +21,7 @@ internal sealed partial class Reader : IAsyncDisposable
     private readonly int _udp = FreePorts.Udp(1) + 1, _tcp = FreePorts.Tcp(1) + 1;
     private Terminal? _service;
 
-    /// <returns>For each numbered step, how many lines were seen.</returns>
+    /// <returns>The number of verified output lines in each numbered step.</returns>
     public async Task<List<int>> FollowAsync(string page)
     {
         List<int> seen = [];
@@ -69,7 +71,7 @@ internal sealed partial class Reader : IAsyncDisposable
             _files[path] = Filled(text);
     }
 
-    /// <returns>Whether the line was one to be seen.</returns>
+    /// <returns>Whether the line was expected output.</returns>
     private async Task<bool> DoAsync(string terminal, string line)
     {
         if (line.StartsWith("$ ", StringComparison.Ordinal))
@@ -94,7 +96,7 @@ internal sealed partial class Reader : IAsyncDisposable
 
     private async Task RunAsync(string terminal, string[] command)
     {
-        // A terminal takes a command when the last one has ended. The journal is left with Ctrl+C.
+        // Wait for the terminal's previous command to exit, unless it is journalctl, which the user leaves with Ctrl+C.
         if (_terminals.Remove(terminal, out var last) && last != _service && _running.Contains(last))
             await last.EndedAsync();
         switch (command)
@@ -126,7 +128,7 @@ internal sealed partial class Reader : IAsyncDisposable
                 _service = Start(Tool(start[1..]), Settings(unit["EnvironmentFile"]));
                 break;
             case ["sudo", "systemctl", "stop", _] when _service is not null:
-                await KillAsync(_service); // harder than systemd would
+                await KillAsync(_service); // systemd would stop it gracefully
                 break;
             case ["sudo", "journalctl", "--follow", "--unit", _] when _service is not null:
                 _terminals[terminal] = _service;

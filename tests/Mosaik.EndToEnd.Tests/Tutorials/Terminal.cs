@@ -28,7 +28,7 @@ internal sealed class Terminal : IAsyncDisposable
 
     public int Id => _process.Id;
 
-    /// <summary>Reads on until a line matches.</summary>
+    /// <summary>Reads output until a line matches.</summary>
     public async Task<Match> ExpectAsync(Regex line)
     {
         using var patience = new CancellationTokenSource(BusyMachine.Patience);
@@ -43,7 +43,7 @@ internal sealed class Terminal : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // Told below, like the end of the program.
+            // A timeout is reported below, like an early exit.
         }
 
         throw new InvalidOperationException($"No line is {line}. The screen has:\n{string.Join('\n', _read.TakeLast(30))}");
@@ -55,14 +55,14 @@ internal sealed class Terminal : IAsyncDisposable
         await _process.StandardInput.FlushAsync();
     }
 
-    /// <summary>Waits until the program has ended by itself, and well.</summary>
+    /// <summary>Waits for the program to exit, and asserts exit code 0.</summary>
     public async Task EndedAsync()
     {
         await _process.WaitForExitAsync().WaitAsync(BusyMachine.Patience);
         Assert.Equal(0, _process.ExitCode);
     }
 
-    /// <summary>Kills it, unless it has ended.</summary>
+    /// <summary>Kills the program if it is still running.</summary>
     public async ValueTask DisposeAsync()
     {
         _process.Kill();

@@ -7,7 +7,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Mosaik.Hosting.Tests.Web;
 
-/// <summary>The real client of SignalR, and what it has heard.</summary>
+/// <summary>A real SignalR client that queues the messages it receives.</summary>
 internal sealed class ChatClient : IAsyncDisposable
 {
     private readonly Channel<string> _heard = Channel.CreateUnbounded<string>();
@@ -28,12 +28,12 @@ internal sealed class ChatClient : IAsyncDisposable
     {
         var builder = new HubConnectionBuilder().WithUrl(new Uri(server, $"/chat?user={user}"), HttpTransportType.WebSockets, options =>
         {
-            options.Proxy = new WebProxy(); // none
+            options.Proxy = new WebProxy(); // no proxy
             configure?.Invoke(options);
         });
         var client = new ChatClient((speaksMessagePack ? builder.AddMessagePackProtocol() : builder).Build());
         await client.Connection.StartAsync();
-        client.Id = await client.Connection.InvokeAsync<string>("Id"); // the hub knows it by then
+        client.Id = await client.Connection.InvokeAsync<string>("Id"); // the hub has registered the connection when this returns
         return client;
     }
 
@@ -49,7 +49,7 @@ internal sealed class ChatClient : IAsyncDisposable
         return texts;
     }
 
-    /// <summary>All that comes before a text.</summary>
+    /// <summary>Returns the messages that arrive before the message <paramref name="end"/>.</summary>
     public async Task<List<string>> UntilAsync(string end)
     {
         List<string> texts = [];

@@ -13,12 +13,12 @@ using Mosaik.Groups;
 
 namespace Mosaik.Hosting.Tests.Web;
 
-/// <summary>A web server on loopback with a hub, and a page that each user may have ten times an hour.</summary>
+/// <summary>A web server on loopback with a SignalR hub, and with endpoints that are limited to ten requests per user and hour.</summary>
 internal sealed class ChatServer : IAsyncDisposable
 {
     public const long MaxBytesPerClient = 2 * 1024 * 1024;
 
-    private WebApplication _app = null!; // set by the start
+    private WebApplication _app = null!; // set by StartAsync
 
     public Lines Log { get; } = new();
 
@@ -38,10 +38,10 @@ internal sealed class ChatServer : IAsyncDisposable
 
     public Group<Take, Unit, int, Decision> Limits => Services.GetRequiredService<Group<Take, Unit, int, Decision>>();
 
-    /// <param name="peer">Another server's node; empty = none.</param>
-    /// <param name="canBeCut">Whether it has a <see cref="Socket"/>.</param>
-    /// <param name="hasMessagePack">Whether it knows a second hub protocol.</param>
-    /// <param name="keepsLeader">Whether the first server leads the limits for good, however long it is held up.</param>
+    /// <param name="peer">The node address of another server, or empty for the first server.</param>
+    /// <param name="canBeCut">Whether the server uses a <see cref="Socket"/> that can simulate a partition.</param>
+    /// <param name="hasMessagePack">Whether the server also supports the MessagePack hub protocol.</param>
+    /// <param name="keepsLeader">Whether the first server stays the leader of the rate limit group even if it stalls.</param>
     public static async Task<ChatServer> StartAsync(string peer, bool canBeCut = false, bool hasMessagePack = true, bool keepsLeader = false)
     {
         var server = new ChatServer();
@@ -80,7 +80,7 @@ internal sealed class ChatServer : IAsyncDisposable
         return server;
     }
 
-    /// <summary>Three that hear each other; the last one can be cut off.</summary>
+    /// <summary>Starts three connected servers. The last one can be isolated.</summary>
     public static async Task<ChatServer[]> StartThreeAsync(bool keepsLeader = false)
     {
         var first = await StartAsync("", keepsLeader: keepsLeader);
@@ -91,7 +91,9 @@ internal sealed class ChatServer : IAsyncDisposable
         return servers;
     }
 
-    /// <summary>Waits until so many others hear the hub, and the limits have a leader among them.</summary>
+    /// <summary>
+    /// Waits until <paramref name="others"/> other servers have joined the backplane and the rate limit group, and that group has a leader.
+    /// </summary>
     public async Task MeetAsync(int others)
     {
         await Manager.Backplane.WaitForServersAsync(others).AsTask().WaitAsync(BusyMachine.Patience);

@@ -8,7 +8,7 @@ namespace Mosaik.Hosting.Tests.Web;
 /// <summary>A process that sends to the clients of a hub, and exits without stopping or disposing its host.</summary>
 public sealed class ExitingJobTests
 {
-    /// <summary>Makes this program the job, with the value as its peer.</summary>
+    /// <summary>The environment variable that makes this program run as the job. Its value is the peer address.</summary>
     internal const string PeerVariable = "MOSAIK_TEST_JOB_PEER";
 
     /// <summary>It needs several round trips, so it cannot leave the process before an immediate exit.</summary>

@@ -6,7 +6,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Mosaik.Hosting.Tests.Web;
 
-/// <summary>The real client of SignalR while servers are cut off, replaced, or unlike each other.</summary>
+/// <summary>Real SignalR clients while servers are partitioned, replaced, or configured differently.</summary>
 public sealed class HubTroubleTests
 {
     [Fact]
@@ -27,7 +27,7 @@ public sealed class HubTroubleTests
                 await Task.WhenAny(cut, Task.Delay(250));
             }
 
-            // Each side has gone on by itself.
+            // Each side of the partition has kept delivering its own messages.
             var during = await Task.WhenAll(clients.Select(static (client, i) => client.TakeAsync(i == 2 ? Rounds : 2 * Rounds)));
             Assert.All(during[2], static text => Assert.StartsWith("2 ", text));
             await cut;
@@ -54,7 +54,7 @@ public sealed class HubTroubleTests
                 Assert.Equal(["last word"], await other.UntilAsync("meanwhile"));
                 Assert.Empty(await one.UntilAsync("meanwhile"));
 
-                // It speaks before the others can have found it.
+                // The new server sends before the others can have discovered it.
                 servers[i] = await ChatServer.StartAsync(servers[(i + 1) % 3].NodeAddress);
                 await servers[i].Hub.Clients.All.SendAsync("said", "first word");
                 clients[i] = await ChatClient.ConnectAsync(servers[i].Url);

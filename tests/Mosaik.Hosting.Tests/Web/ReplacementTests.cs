@@ -15,7 +15,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Hosting.Tests.Web;
 
-/// <summary>What works with the components that the integrations replace.</summary>
+/// <summary>The integrations support the same usage as the components that they replace.</summary>
 public sealed class ReplacementTests
 {
     [Fact]

@@ -2,11 +2,11 @@ using System.Diagnostics;
 
 namespace Mosaik.Hosting.Tests.Web;
 
-/// <summary>Three web servers that are processes of their own.</summary>
+/// <summary>Three web servers in separate processes.</summary>
 [Slow]
 public sealed class ServerProcessTests : IDisposable
 {
-    /// <summary>Makes this program a server, with the value as its peer.</summary>
+    /// <summary>The environment variable that makes this program run as a server. Its value is the peer address.</summary>
     internal const string PeerVariable = "MOSAIK_TEST_CHAT_PEER";
 
     private readonly List<Process> _processes = [];
@@ -43,7 +43,7 @@ public sealed class ServerProcessTests : IDisposable
         Assert.Equal(4, await PassingAsync(20, urls[1..]));
     }
 
-    /// <summary>Servers that were held up for seconds may each lead for a moment after they have met again.</summary>
+    /// <summary>Waits until the servers are connected and agree on a leader. After a stall of seconds, several can briefly be leaders.</summary>
     private Task MeetAsync(Uri[] urls) => BusyMachine.UntilAsync(async () =>
     {
         await AskAsync(urls, $"/met?others={urls.Length - 1}");

@@ -9,7 +9,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Hosting.Tests.Web;
 
-/// <summary>A limiter while leaders go and networks split, and with a queue.</summary>
+/// <summary>A shared rate limiter under leader failures and network partitions, and with a queue.</summary>
 public sealed class SharedLimiterTests : IDisposable
 {
     private static readonly FixedWindowRateLimiterOptions TenAMinute = new() { PermitLimit = 10, Window = TimeSpan.FromMinutes(1) };
@@ -49,7 +49,7 @@ public sealed class SharedLimiterTests : IDisposable
         Assert.Equal([6, 4], alone);
         Assert.InRange(_world.Time.GetElapsedTime(start).TotalSeconds, 0, 0.5);
         Assert.Contains(_log.Alarms, static line => line.Contains("enforcing rate limits locally", StringComparison.Ordinal));
-        Assert.Null(one.Limiter.IdleDuration); // only it knows
+        Assert.Null(one.Limiter.IdleDuration); // it must be kept, because only it has the local count
 
         await _world.DelayAsync(TimeSpan.FromSeconds(61));
         Assert.NotNull(one.Limiter.IdleDuration);
@@ -152,7 +152,7 @@ public sealed class SharedLimiterTests : IDisposable
 
     private sealed record Server(Network Node, Group<Take, Unit, int, Decision> Group, RateLimiter Limiter);
 
-    /// <summary>Runs tasks in the world, as its timers.</summary>
+    /// <summary>Runs tasks as timers of the simulation.</summary>
     private sealed class WorldScheduler(TimeProvider time) : TaskScheduler
     {
         protected override void QueueTask(Task task) => time.CreateTimer(_ => TryExecuteTask(task), null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);

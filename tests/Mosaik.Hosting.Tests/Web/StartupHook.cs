@@ -1,8 +1,8 @@
 using Mosaik.Hosting.Tests.Web;
 
 /// <summary>
-/// What the runtime calls in place of the tests where <see cref="ServerProcessTests"/> has started this program: a web server, until its input
-/// ends. For <see cref="ExitingJobTests"/> it runs a short job. The runtime wants it outside any namespace.
+/// Runs instead of the tests when a test starts this assembly as a child process: a web server for <see cref="ServerProcessTests"/> until
+/// stdin closes, or a short job for <see cref="ExitingJobTests"/>. The runtime requires this class to be in the global namespace.
 /// </summary>
 internal static class StartupHook
 {

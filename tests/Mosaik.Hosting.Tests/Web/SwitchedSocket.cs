@@ -4,7 +4,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Hosting.Tests.Web;
 
-/// <summary>A UDP socket whose cable can be pulled.</summary>
+/// <summary>A UDP socket that can drop all traffic, to simulate a network partition.</summary>
 internal sealed class SwitchedSocket : IDatagramSocket
 {
     private readonly UdpClient _socket;
@@ -53,7 +53,7 @@ internal sealed class SwitchedSocket : IDatagramSocket
             }
             catch (SocketException error) when (error.SocketErrorCode == SocketError.ConnectionReset)
             {
-                // How Windows tells that a peer has gone.
+                // Windows reports a peer's closed port this way.
             }
             catch (Exception error) when (error is SocketException or ObjectDisposedException)
             {

@@ -8,7 +8,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Mosaik.Hosting.Tests.Web;
 
-/// <summary>Three servers that are well are one to their clients: for a hub, and for rate limits.</summary>
+/// <summary>Three healthy servers behave like one, for a SignalR hub and for rate limits.</summary>
 public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixture<ThreeServersTests.Farm>, IAsyncDisposable
 {
     private readonly List<ChatClient> _clients = [];
@@ -35,7 +35,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
         var (groups, to) = (Servers[0].Hub.Groups, Servers[0].Hub.Clients);
         await groups.AddToGroupAsync(a.Id, "red");
         await groups.AddToGroupAsync(b.Id, "red");
-        await Servers[2].Hub.Groups.AddToGroupAsync(b.Id, "red"); // twice is once
+        await Servers[2].Hub.Groups.AddToGroupAsync(b.Id, "red"); // adding is idempotent
         await Servers[1].Hub.Groups.AddToGroupAsync(c.Id, "blue");
         await groups.RemoveFromGroupAsync(c.Id, "never joined");
         await groups.AddToGroupAsync("nobody", "red");
@@ -209,7 +209,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
         Assert.Contains("builder.Services.AddMosaik(", error.Message);
     }
 
-    /// <summary>The text of a member in the next JSON message that has it.</summary>
+    /// <summary>Returns the string value of a property in the next JSON message that has it.</summary>
     private static async Task<string> ReadMemberAsync(WebSocket socket, string name)
     {
         var buffer = new byte[4096];

@@ -9,7 +9,7 @@ using Mosaik.Networking;
 
 namespace Mosaik.Integrations.Tests.AppHost;
 
-/// <summary>Aspire's model of an application, and hosts that get the variables which it would give to processes.</summary>
+/// <summary>Tests the Aspire application model, and runs hosts with the environment variables that it produces.</summary>
 public sealed class AspireTests
 {
     [Fact]

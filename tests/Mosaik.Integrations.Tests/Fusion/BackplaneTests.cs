@@ -9,7 +9,7 @@ using ZiggyCreatures.Caching.Fusion.Serialization.SystemTextJson;
 
 namespace Mosaik.Integrations.Tests.Fusion;
 
-/// <summary>What FusionCache expects of a backplane, with and without a second level, on three servers on loopback.</summary>
+/// <summary>The FusionCache backplane contract, with and without an L2 cache, on three servers on loopback.</summary>
 public sealed class BackplaneTests : IAsyncDisposable
 {
     private static readonly FusionCacheEntryOptions Quiet = new(TimeSpan.FromHours(1)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
@@ -26,7 +26,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         foreach (var cache in caches)
             await cache.SetAsync("expired", 1, failSafe.Duplicate().SetSkipBackplaneNotifications(true));
 
-        caches[0].Set("set", 2); // the blocking methods take another way
+        caches[0].Set("set", 2); // the synchronous methods use a different code path
         await caches[1].RemoveAsync("removed");
         await caches[2].ExpireAsync("expired", failSafe);
         await caches[0].SetAsync("unheard", 2, Quiet);
@@ -138,7 +138,7 @@ public sealed class BackplaneTests : IAsyncDisposable
             await cache.SetAsync(key, 1, Quiet, [$"of {key}"]);
     }
 
-    /// <summary>Each has heard what the others have said so far: it forgets a mark that they remove now.</summary>
+    /// <summary>Waits until all earlier notifications have arrived: each cache removes a marker entry, and all others must evict it.</summary>
     private static async Task HearAsync(IFusionCache[] caches)
     {
         foreach (var speaker in caches)
@@ -176,7 +176,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         return host.Services.GetRequiredService<IFusionCache>();
     }
 
-    /// <summary>A second level whose asynchronous reads of the key "slow" hang.</summary>
+    /// <summary>An L2 cache whose asynchronous reads of the key "slow" hang.</summary>
     private sealed class HangingCache(IDistributedCache inner) : IDistributedCache
     {
         public TaskCompletionSource Entered { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);

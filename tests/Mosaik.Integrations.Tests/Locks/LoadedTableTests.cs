@@ -2,7 +2,7 @@ using Mosaik.DistributedLock.Protocol;
 
 namespace Mosaik.Integrations.Tests.Locks;
 
-/// <summary>A holder that has fallen behind gets the table as a whole.</summary>
+/// <summary>A lagging lock holder loads the lock table from a snapshot.</summary>
 public sealed class LoadedTableTests
 {
     [Theory, InlineData(100, false), InlineData(200, true)]

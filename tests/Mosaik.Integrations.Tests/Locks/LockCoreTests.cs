@@ -2,7 +2,7 @@ using Mosaik.DistributedLock.Protocol;
 
 namespace Mosaik.Integrations.Tests.Locks;
 
-/// <summary>The table of locks and one session, command by command: what whole nodes seldom meet.</summary>
+/// <summary>Drives the lock table and one session command by command, for cases that full nodes rarely reach.</summary>
 public sealed class LockCoreTests
 {
     private const ulong Self = 1, Other = 2;

@@ -7,7 +7,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Integrations.Tests.Locks;
 
-/// <summary>Locks among whole nodes under simulated time, through the interfaces of DistributedLock.</summary>
+/// <summary>Locks on full nodes in simulated time, through the interfaces of DistributedLock.</summary>
 public sealed class LockTests : IDisposable
 {
     private static readonly NetworkOptions Three = new() { Replicas = 3 };
@@ -120,7 +120,7 @@ public sealed class LockTests : IDisposable
         held.HandleLostToken.Register(() => lostAt = _world.Time.GetTimestamp());
         _world.Isolate(holder.Node);
         var next = await servers.First(server => server != holder).Locks.AcquireLockAsync("job");
-        Assert.InRange(_world.Time.GetElapsedTime(cutAt).TotalSeconds, 9, leads ? 13 : 10.1); // its last sign may be committed by the next leader
+        Assert.InRange(_world.Time.GetElapsedTime(cutAt).TotalSeconds, 9, leads ? 13 : 10.1); // the next leader may commit its last renewal
         Assert.InRange(_world.Time.GetElapsedTime(lostAt).TotalSeconds, 2, leads ? 6 : 2.1);
         Assert.True(TokenOf(next) > TokenOf(held));
         Assert.Null(await holder.Locks.TryAcquireLockAsync("another"));
@@ -200,7 +200,7 @@ public sealed class LockTests : IDisposable
         Assert.Contains("Mosaik:Replicas", Assert.Throws<MosaikConfigurationException>(() => new MosaikLockProvider(node)).Message);
     });
 
-    /// <summary><c>MOSAIK_LOCK_SEEDS=500</c> runs many.</summary>
+    /// <summary>Runs three seeds by default. Set <c>MOSAIK_LOCK_SEEDS=500</c> for more.</summary>
     [Fact]
     public void Whatever_is_cut_never_two_count_on_a_lock_and_in_the_end_it_is_free()
     {
@@ -225,7 +225,7 @@ public sealed class LockTests : IDisposable
             _world.Isolate(servers[random.Next(3)].Node);
             await WaitAsync(Math.Pow(20, random.NextDouble()));
             if (random.Next(3) == 0)
-                continue; // perhaps nobody has a majority next
+                continue; // without healing, the next step may leave no quorum
             _world.Heal();
             await WaitAsync(random.Next(20));
         }

@@ -3,7 +3,7 @@ using System.Diagnostics;
 
 namespace Mosaik.Integrations.Tests.Processes;
 
-/// <summary>One life of tests/Mosaik.Web.Replica, as a process of its own.</summary>
+/// <summary>One process of tests/Mosaik.Web.Replica.</summary>
 internal sealed class Replica : IDisposable
 {
     private readonly TaskCompletionSource<string> _node = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -11,9 +11,9 @@ internal sealed class Replica : IDisposable
     private readonly ConcurrentQueue<string> _lines = [];
     private readonly Process _process;
 
-    /// <summary>Starts it.</summary>
-    /// <param name="name">What it answers when it is asked who it is.</param>
-    /// <param name="settings">Further ones, as <c>key=value</c>.</param>
+    /// <summary>Starts the process.</summary>
+    /// <param name="name">The name with which the replica identifies itself in responses.</param>
+    /// <param name="settings">Additional settings, as <c>key=value</c>.</param>
     public Replica(string name, IEnumerable<string> settings)
     {
         var program = Programs.PathOf("Mosaik.Web.Replica");
@@ -37,10 +37,10 @@ internal sealed class Replica : IDisposable
 
     public string Name { get; }
 
-    /// <summary>Its node, as others give it in <c>Peers</c>.</summary>
+    /// <summary>The address of its node, in the format of the <c>Peers</c> setting.</summary>
     public Task<string> Node => _node.Task.WaitAsync(BusyMachine.Patience);
 
-    /// <summary>Where it listens, once all its pieces have started.</summary>
+    /// <summary>Its HTTP address, available once all integrations have started.</summary>
     public Task<string> Url => _url.Task.WaitAsync(BusyMachine.Patience);
 
     /// <summary>The end of its log.</summary>

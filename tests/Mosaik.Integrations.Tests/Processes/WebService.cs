@@ -3,10 +3,12 @@ using System.Net.Sockets;
 
 namespace Mosaik.Integrations.Tests.Processes;
 
-/// <summary>Three places for a <see cref="Replica"/>, each with a data directory, and one browser whose cookies go to all of them.</summary>
+/// <summary>
+/// Three slots for a <see cref="Replica"/>, each with a data directory, and one HTTP client that sends its cookies to all of them.
+/// </summary>
 internal sealed class WebService : IDisposable
 {
-    /// <summary>The place whose replica has a cable that can be pulled.</summary>
+    /// <summary>The slot whose replica can be isolated from the others.</summary>
     public const int Cuttable = 2;
 
     private readonly HttpClient _browser = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Patience };
@@ -15,14 +17,14 @@ internal sealed class WebService : IDisposable
     private readonly Replica?[] _running = new Replica?[3];
     private readonly List<Replica> _lives = [];
 
-    /// <summary>The places in which a replica runs.</summary>
+    /// <summary>The slots in which a replica is running.</summary>
     public int[] Running => [.. Enumerable.Range(0, _running.Length).Where(place => _running[place] is not null)];
 
     public string Log => string.Join('\n', _lives.SelectMany(static life => life.Log));
 
     public Replica this[int place] => _running[place] ?? throw new InvalidOperationException($"Nothing runs in place {place}.");
 
-    /// <summary>Fills the empty places at once, and waits until all are ready and have met.</summary>
+    /// <summary>Starts a replica in every empty slot, and waits until all are ready and connected.</summary>
     public async Task StartAsync()
     {
         foreach (var place in Enumerable.Range(0, _running.Length).Except(Running))
@@ -44,7 +46,7 @@ internal sealed class WebService : IDisposable
 
     public void Kill(int place) => Take(place).Kill();
 
-    /// <summary>The text of the answer; null where its status is not one of success.</summary>
+    /// <summary>Returns the response body, or null if the status is not a success.</summary>
     public async Task<string?> TryAskAsync(int place, string path, string source = "none")
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, await this[place].Url + path) { Headers = { { "Source", source } } };
@@ -68,7 +70,10 @@ internal sealed class WebService : IDisposable
         _folder.Delete(recursive: true);
     }
 
-    /// <summary>Orleans has to be told its port. One that is bound for reuse and not listened on is given to nobody else, and a silo can have it.</summary>
+    /// <summary>
+    /// Reserves a port, because Orleans needs a fixed one. The system assigns a bound port to no other socket, but a silo can still bind
+    /// it, because this socket allows reuse and does not listen.
+    /// </summary>
     private static Socket ReservePort()
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);

@@ -3,7 +3,10 @@ using Mosaik.Hosting.Tests.Web;
 
 namespace Mosaik.Integrations.Tests.Processes;
 
-/// <summary>Every piece of docs/web at once, in three processes, through all that happens to a service. One story, for each start costs seconds.</summary>
+/// <summary>
+/// Runs all integrations of docs/web together in three processes, through failures and restarts. It is one scenario, because each process
+/// start takes seconds.
+/// </summary>
 [Slow]
 public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
 {
@@ -45,7 +48,7 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         await UseAllAsync("after the rolling restart");
         await _service.AskAsync(1, "/alarm/second");
 
-        // Keys, settings, fencing tokens, the table of silos, grain state and reminders are on the disks; sessions are not.
+        // Keys, settings, fencing tokens, the membership table, grain state and reminders are persisted. Sessions are not.
         Array.ForEach(_service.Running, _service.Kill);
         await _service.StartAsync();
         _visits = 0;
@@ -61,7 +64,9 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         await Task.WhenAll([ChatAsync(), LockInTurnAsync(), FindGrainAsync(), CountTogetherAsync(), ChangeSettingAsync(), CallByNameAsync(), .. Caches.Select(RemoveAsync)]);
     }
 
-    /// <summary>It has the grain and the lock, and may have been about to tell of a removal.</summary>
+    /// <summary>
+    /// Kills the replica that hosts the grain and holds the lock. The others must assume that they missed its cache invalidations.
+    /// </summary>
     private async Task KillOneAsync()
     {
         var victim = await FindGrainAsync();
@@ -85,7 +90,10 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
             Assert.Equal($"ann {++_visits}", await _service.AskAsync(place, "/visit"));
     }
 
-    /// <summary>A client at each server speaks, perhaps in a cut; each hears all of it once, and each speaker in order.</summary>
+    /// <summary>
+    /// One client per server sends messages, optionally during a partition. Every client must receive each message once, in its sender's
+    /// order.
+    /// </summary>
     private async Task ChatAsync(TimeSpan? cut = null)
     {
         const int Rounds = 10;
@@ -131,7 +139,9 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         _fencingToken = token;
     }
 
-    /// <summary>The silos that are not dead are those that run, and all reach the grain on the same one of them: its place.</summary>
+    /// <summary>
+    /// Waits until the live silos match the running replicas and all reach the same grain activation. Returns that activation's slot.
+    /// </summary>
     private async Task<int> FindGrainAsync()
     {
         await _service.UntilAllSayAsync("/silos", $"{_service.Running.Length}");
@@ -140,7 +150,7 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         return Assert.Single(_service.Running, place => _service[place].Name == homes[0]);
     }
 
-    /// <summary>While two lead, as after a cut, each gives the full limit.</summary>
+    /// <summary>Checks the shared rate limit. Retries, because just after a partition two leaders can each grant the full limit.</summary>
     private Task CountTogetherAsync() => BusyMachine.UntilAsync(async () =>
     {
         var path = $"/limited/{NewName()}";
@@ -156,7 +166,7 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         await _service.UntilAllSayAsync("/setting", _color);
     }
 
-    /// <summary>Calls of an <see cref="HttpClient"/> and of YARP go round all that run, and to no other.</summary>
+    /// <summary>Requests from an <see cref="HttpClient"/> and from YARP are balanced over exactly the running replicas.</summary>
     private async Task CallByNameAsync()
     {
         foreach (var path in (string[])["/called", "/proxied"])
@@ -181,7 +191,10 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    /// <summary>The path of an entry that all answer from their caches. For some seconds after a loss they keep forgetting.</summary>
+    /// <summary>
+    /// Caches a new entry on all replicas, and returns its path. Retries, because caches are cleared repeatedly for a few seconds after a
+    /// peer is lost.
+    /// </summary>
     private async Task<string> FillAsync(string cache)
     {
         var entry = "";

@@ -50,7 +50,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
         var (b, c) = (await ServerAsync("b"), await ServerAsync("c"));
         await UntilAsync("abc");
 
-        // Its web server would still answer, so it is the node's silence that counts. The catalog keeps it.
+        // The web server still responds and the node stays in the catalog, so only the node's silence can remove the endpoint.
         var killed = b.Services.GetRequiredService<Network>().Local;
         killed.Endpoint.Abort();
         await UntilAsync("ac");

@@ -12,7 +12,7 @@ using Orleans.Runtime;
 
 namespace Mosaik.Integrations.Tests.Silos;
 
-/// <summary>What Orleans asks of a table of members, of three whole nodes under simulated time.</summary>
+/// <summary>Orleans' membership table contract, on three full nodes in simulated time.</summary>
 public sealed class MemberTableTests : IDisposable
 {
     private static readonly DateTime Noon = new(2030, 1, 1, 12, 0, 0, DateTimeKind.Utc);

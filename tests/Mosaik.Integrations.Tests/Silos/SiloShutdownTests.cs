@@ -32,7 +32,10 @@ public sealed class SiloShutdownTests
         Task PauseAsync() => world.DelayAsync(TimeSpan.FromMilliseconds(random.Next(1 << random.Next(10))));
     });
 
-    /// <summary>The successor of a leader that leaves would ask for its vote first, and the word of an earlier term no longer counts.</summary>
+    /// <summary>
+    /// The new leader's vote request would arrive first, and the silo would then ignore the old leader's commit notification from the
+    /// earlier term.
+    /// </summary>
     [Fact]
     public void The_last_hears_that_it_is_dead_although_the_leader_is_slow_to_reach_it() => Run(3, 1, static async (world, silos) =>
     {
@@ -109,7 +112,7 @@ public sealed class SiloShutdownTests
     private static void SlowDown(SimulatedWorld world, Silo from, Silo to, TimeSpan latency) =>
         world.Links.Set(from.Host, to.Host, new LinkConditions { MinLatency = latency, MaxLatency = latency });
 
-    /// <summary>With active silos, of which the first three vote and the first leads. A call that runs into its time-out throws.</summary>
+    /// <summary>Runs a test with active silos. The first three are voters, and the first is the leader. A call that times out throws.</summary>
     private static void Run(int count, int seed, Func<SimulatedWorld, Silo[], Task> test)
     {
         using var world = new SimulatedWorld((ulong)seed);

@@ -42,7 +42,7 @@ public sealed class SiloTests : IDisposable
         await silos[0].Services.GetRequiredService<MembershipGroup>().When.RosterComplete().WaitAsync(BusyMachine.Patience);
         await UntilAsync(silos[2], active: 3, dead: 1);
 
-        // The slowest still has a majority to say that it is dead.
+        // The slowest silo still has a quorum to record its Dead status.
         await Task.WhenAll(silos.Select(Hosts.EndAsync)).WaitAsync(BusyMachine.Patience);
         Assert.DoesNotContain(_log.Alarms, static line => line.Contains("updating status", StringComparison.Ordinal));
     }

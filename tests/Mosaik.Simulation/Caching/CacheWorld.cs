@@ -110,7 +110,7 @@ internal sealed class CacheWorld(ulong seed, RunOptions options) : NodeWorld(see
         await UntilAsync(() => _pending == 0, 30, "calls complete", "the calls have completed");
     }
 
-    /// <summary>Waits until all replicas are connected, and from then on holds all of them to every acknowledged write.</summary>
+    /// <summary>Waits until all replicas are connected. From then on, all of them must reflect every acknowledged write.</summary>
     private async Task RecoverAsync()
     {
         // Every pair is introduced, because the nodes of a simulation rarely repeat their announcements.

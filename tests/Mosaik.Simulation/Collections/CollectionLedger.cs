@@ -4,12 +4,12 @@ using Mosaik.Simulation.Collections.Kinds;
 namespace Mosaik.Simulation.Collections;
 
 /// <summary>
-/// What all writers did and were told, and what all members showed. Where there is one history, every revision has one
-/// state, and each state is the one before it and the writes that were said to be in between.
+/// Records all writes with their outcomes, and all states that members expose. Within a single history, each revision must have one state,
+/// which must equal the previous state plus the writes in between.
 /// </summary>
 /// <remarks>
-/// So a write takes effect at its revision and nowhere else, and revisions have the order in which writes were made:
-/// together that is linearizability. A group that counts no majority has one history only while nothing is wrong.
+/// This checks linearizability: a write takes effect exactly at its revision, and revisions respect real-time order. A group without a
+/// quorum requirement has a single history only while there are no faults.
 /// </remarks>
 internal sealed class CollectionLedger(CollectionsWorld world)
 {
@@ -23,10 +23,10 @@ internal sealed class CollectionLedger(CollectionsWorld world)
     /// <summary>Writes whose effect was checked.</summary>
     public int Judged { get; private set; }
 
-    /// <summary>Whether members cannot lose sight of each other's writes.</summary>
+    /// <summary>Whether the members' histories cannot diverge.</summary>
     public bool HasOneHistory { get; private set; } = world.Plan.IsMajority;
 
-    /// <summary>All members are equal, and nothing will divide them from now on.</summary>
+    /// <summary>Starts checking, once all members have converged and no further partition will occur.</summary>
     public void BeginHistory(CollectionNode any)
     {
         if (HasOneHistory)
@@ -36,7 +36,7 @@ internal sealed class CollectionLedger(CollectionsWorld world)
         See(any);
     }
 
-    /// <summary>A write is about to be made.</summary>
+    /// <summary>Records that a write is about to be submitted.</summary>
     public void Begin(Write write)
     {
         write.BeganAt = ++_clock;
@@ -47,7 +47,7 @@ internal sealed class CollectionLedger(CollectionsWorld world)
     public void Done(Write write, Revision revision, CollectionNode node, CollectionReader handle)
     {
         if (!node.IsRunning)
-            return; // it may be the last of its kind that counts no majority: what it says to itself is not judged
+            return; // a stopping node may commit alone if it needs no quorum, so its acknowledgements are ignored
         (write.Revision, write.EndedAt) = (revision.Value, ++_clock);
         Acknowledged++;
         world.Record(node.Index, "wrote", (long)revision.Value);
@@ -56,7 +56,7 @@ internal sealed class CollectionLedger(CollectionsWorld world)
         See(node);
     }
 
-    /// <summary>Takes in what a member shows.</summary>
+    /// <summary>Records and checks a member's current state.</summary>
     public void See(CollectionNode node)
     {
         if (!HasOneHistory || !node.IsRunning || node.Handle is not { } handle || handle.State is not { Revision: > 0 } state || state == node.LastSeen)
@@ -70,7 +70,7 @@ internal sealed class CollectionLedger(CollectionsWorld world)
             world.Fail("one-state", $"{node} and {first.By} differ: {world.Plan.Subject.See(handle)()} and {first.Content()}");
     }
 
-    /// <summary>Whether everything that was seen follows from what was written.</summary>
+    /// <summary>Checks that the writes explain every observed state.</summary>
     public void Judge()
     {
         Write[] placed = [.. _writes.Where(static w => w.Revision is not null).OrderBy(static w => w.Revision)];
@@ -96,7 +96,7 @@ internal sealed class CollectionLedger(CollectionsWorld world)
         }
     }
 
-    /// <summary>What was made after another one had ended is behind it.</summary>
+    /// <summary>A write that started after another had completed must have a higher revision.</summary>
     private void JudgeOrder(Write[] placed)
     {
         Write? earliest = null;
@@ -113,8 +113,8 @@ internal sealed class CollectionLedger(CollectionsWorld world)
     }
 
     /// <summary>
-    /// Whether some writes make one content of another. An index without a known write may have one whose outcome nobody was
-    /// told; of several, and several such places, anything is believed.
+    /// Whether the writes turn <paramref name="before"/> into <paramref name="after"/>. A log index without a known write may hold a write
+    /// whose outcome is unknown. With several such indexes and several such writes, any result is accepted.
     /// </summary>
     private bool IsExplained(Content before, Write[] writes, ulong from, ulong to, Content after, List<Write> open)
     {

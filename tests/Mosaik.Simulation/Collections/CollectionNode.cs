@@ -7,7 +7,7 @@ using Mosaik.Simulation.Groups;
 
 namespace Mosaik.Simulation.Collections;
 
-/// <summary>A place where a node runs that has the collection: its address stays, its processes and handles come and go.</summary>
+/// <summary>A simulated host of a collection member. Its address is fixed across restarts and reopened handles.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "the network disposes of its transport")]
 internal sealed class CollectionNode
 {
@@ -40,26 +40,26 @@ internal sealed class CollectionNode
     /// <summary>Null while the node is down.</summary>
     public Network? Network { get; private set; }
 
-    /// <summary>Null while it does not have the collection.</summary>
+    /// <summary>Null while the collection is not open.</summary>
     public CollectionReader? Handle { get; private set; }
 
     /// <summary>Null while it does not write.</summary>
     public Writer? Writer { get; private set; }
 
-    /// <summary>What its handle showed last.</summary>
+    /// <summary>The state that the ledger last observed on this node.</summary>
     public CollectionState? LastSeen { get; set; }
 
-    /// <summary>Whether it has changes of a history that has ended, and they are not written again yet.</summary>
+    /// <summary>Whether the node has rolled-back changes that it has not written again yet.</summary>
     public bool IsMerging => Handle is { } handle && Network?.Collections.IsMerging(handle.GroupId) == true;
 
-    /// <summary>Whether something is being done to it.</summary>
+    /// <summary>Whether a fault is being applied to the node.</summary>
     public bool IsBusy { get; set; }
 
-    /// <summary>Whether its handle is to work.</summary>
+    /// <summary>Whether the handle is open and expected to work.</summary>
     public bool IsRunning { get; private set; }
 
-    /// <summary>A process starts, with nothing but its key and perhaps a disk.</summary>
-    /// <param name="hasNewKey">Whether even that is another one.</param>
+    /// <summary>Starts a process that retains only its identity key, and its disk if it has one.</summary>
+    /// <param name="hasNewKey">Whether it starts with a new identity and an empty disk.</param>
     public async Task StartAsync(bool hasNewKey = false)
     {
         if (hasNewKey)
@@ -76,7 +76,7 @@ internal sealed class CollectionNode
         _world.Record(Index, "starts", _lives);
     }
 
-    /// <summary>Opens the collection, and writes to it if it may.</summary>
+    /// <summary>Opens the collection, and starts a writer unless the node is a reader.</summary>
     public void Open()
     {
         if (Network is not { } network || Handle is not null)
@@ -91,7 +91,7 @@ internal sealed class CollectionNode
         }
     }
 
-    /// <summary>Closes the handle: the node leaves the collection and forgets it.</summary>
+    /// <summary>Closes the handle, so that the node leaves the collection.</summary>
     public async Task CloseAsync()
     {
         IsRunning = false;
@@ -102,7 +102,7 @@ internal sealed class CollectionNode
         await EndAsync();
     }
 
-    /// <summary>Leaves the network, politely or not.</summary>
+    /// <summary>Stops the node gracefully, or crashes it.</summary>
     public async Task StopAsync(bool crash = false)
     {
         IsRunning = false;
@@ -120,7 +120,7 @@ internal sealed class CollectionNode
         await EndAsync();
     }
 
-    /// <summary>Breaks the connections of bonds that it has dialled with another node.</summary>
+    /// <summary>Aborts the bond connections that this node has opened to another node.</summary>
     public void BreakBonds(CollectionNode other) => _tap?.BreakBonds(other._key.PeerId);
 
     /// <inheritdoc/>

@@ -2,7 +2,7 @@ using Mosaik.Simulation.Groups;
 
 namespace Mosaik.Simulation.Collections;
 
-/// <summary>Makes the troubles of a plan happen, but for what the collection cannot bear.</summary>
+/// <summary>Injects the faults of a plan, except those that exceed the collection's fault tolerance.</summary>
 internal sealed class CollectionsFaults(CollectionsWorld world)
 {
     private const int Breaks = 4;
@@ -37,11 +37,11 @@ internal sealed class CollectionsFaults(CollectionsWorld world)
         }
     }
 
-    /// <summary>A node reaches nobody for a while.</summary>
+    /// <summary>Isolates a node for a while.</summary>
     public Task CutAsync(CollectionNode node, TimeSpan duration) =>
         _links.CutAsync(new GroupFault(world.Now, FaultKind.Partition, node.Index, -1, duration));
 
-    /// <summary>Breaks the bonds with some others, and again when they are back.</summary>
+    /// <summary>Repeatedly aborts a node's bonds with some other nodes.</summary>
     public async Task BreakAsync(CollectionNode node, GroupFault fault)
     {
         world.Faults.Count(fault.Kind);
@@ -58,7 +58,9 @@ internal sealed class CollectionsFaults(CollectionsWorld world)
         }
     }
 
-    /// <summary>Whether a process may forget what it has: of the voters of a majority more than half keep their memory.</summary>
+    /// <summary>
+    /// Whether the node may lose its state. A majority of the voters must retain theirs, so each loss counts against the budget.
+    /// </summary>
     public bool TryLose(CollectionNode node) =>
         node.Handle is null || (world.Plan.HasDisks && !world.IsQuiet) || node.Index >= world.Plan.Voters || ++_lost <= world.Plan.Budget;
 
@@ -90,7 +92,7 @@ internal sealed class CollectionsFaults(CollectionsWorld world)
                 node.Processor.Resume();
                 break;
             default:
-                break; // it would cost more than the collection can bear
+                break; // this fault would exceed the fault tolerance
         }
     }
 }

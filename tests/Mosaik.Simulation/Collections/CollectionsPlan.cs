@@ -7,8 +7,8 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Collections;
 
 /// <summary>
-/// Everything that is decided before a run, drawn from the stream <c>plan</c> of its seed: the kind of collection, who has
-/// it as what, in which portions states travel, and the troubles, which are those of the world <c>groups</c>.
+/// The parameters of a run, drawn from the seed's random stream <c>plan</c>: the kind of collection, the members' roles, the snapshot batch
+/// sizes, and the faults, which are those of the world <c>groups</c>.
 /// </summary>
 internal sealed class CollectionsPlan
 {
@@ -24,8 +24,8 @@ internal sealed class CollectionsPlan
     private readonly SnapshotSyncOptions _sync;
     private readonly CollectionsVariant _variant;
 
-    /// <param name="random">Decides everything.</param>
-    /// <param name="variant">What the members have in common.</param>
+    /// <param name="random">The source of all choices.</param>
+    /// <param name="variant">The variant of the world.</param>
     public CollectionsPlan(SimulationRandom random, CollectionsVariant variant)
     {
         _variant = variant;
@@ -44,7 +44,7 @@ internal sealed class CollectionsPlan
         }
         while (IsMixed && Subject is QueueSubject { IsBounded: true });
 
-        // Large writes come on top of the size: smaller portions than these would take minutes.
+        // Large writes add to the size, so a snapshot transfer in smaller batches would take minutes.
         var batch = Pick(Math.Max(30, Size / 30), Math.Max(30, Size / 5), 2000);
         _sync = new SnapshotSyncOptions
         {
@@ -56,7 +56,7 @@ internal sealed class CollectionsPlan
             OutstandingPerSource = Pick(1, 2, 4, 32),
             MaxBufferedBytes = Chance(0.5) ? Pick(3000, 10_000) : 64L * 1024 * 1024,
             RetainedWrites = Chance(0.6) ? Pick(1, 3, 30) : 100_000,
-            MaxRetainedSnapshots = Chance(0.3) && !IsMixed ? 1 + Below(2) : 32, // a plain member is not told that one is gone
+            MaxRetainedSnapshots = Chance(0.3) && !IsMixed ? 1 + Below(2) : 32, // a Rust-compatible member is not notified of an evicted snapshot
         };
         MaxLatency = Duration(1, 50);
         Loss = Chance(0.6) ? 0 : Below(30) / 1000.0;
@@ -82,18 +82,18 @@ internal sealed class CollectionsPlan
 
     public int Nodes { get; }
 
-    /// <summary>How many writers a majority is counted of; 0 = <see cref="Safety.Available"/>.</summary>
+    /// <summary>The number of voters, or 0 for <see cref="Safety.Available"/>.</summary>
     public int Voters { get; }
 
     public bool IsMajority => Voters > 0;
 
-    /// <summary>Whether half of the members are plain.</summary>
+    /// <summary>Whether half of the members behave like Rust nodes.</summary>
     public bool IsMixed => _variant == CollectionsVariant.Plain;
 
     /// <summary>Whether all have a data directory.</summary>
     public bool HasDisks => _variant == CollectionsVariant.Disks;
 
-    /// <summary>Of so many voters may be lost, without ever being replaced.</summary>
+    /// <summary>How many voters may be lost without replacement.</summary>
     public int Budget => Voters - ((Voters / 2) + 1);
 
     public IReadOnlyList<MemberRole> Roles { get; }
@@ -140,7 +140,9 @@ internal sealed class CollectionsPlan
         + $", latency {MaxLatency.TotalMilliseconds:0} ms, loss {Loss:0.000}, window {StreamWindow}, chunks {MaxChunkBytes}, "
         + $"pause {Pause.TotalMilliseconds:0} ms, {_sync}; faults {string.Join("; ", Faults)}";
 
-    /// <summary>As short as an election, and about when the first one is held: as soon as the members have met.</summary>
+    /// <summary>
+    /// Draws a fault that lasts about as long as an election, and overlaps the first election, right after the members connect.
+    /// </summary>
     private GroupFault DrawEarlyFault() => new(
         Chance(0.5) ? MaxLatency * (6 + Below(12)) : Duration(500, 6000), Chance(0.5) ? FaultKind.Pause : FaultKind.Partition, Below(Nodes),
         1 + Below((1 << Nodes) - 2), Duration(200, 4000));

@@ -1,17 +1,17 @@
 namespace Mosaik.Simulation.Collections;
 
-/// <summary>What the members of a world have in common.</summary>
+/// <summary>The variants of the world <c>collections</c>.</summary>
 internal enum CollectionsVariant
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>The default, without constraints.</summary>
     Any,
 
-    /// <summary>Four voters, whose troubles come while they found their group.</summary>
+    /// <summary>Four voters, with faults during the bootstrap.</summary>
     Founding,
 
-    /// <summary>Half of them are plain, as Rust members.</summary>
+    /// <summary>Half of the members behave like Rust nodes, without .NET extensions.</summary>
     Plain,
 
-    /// <summary>All have a data directory and count a majority; any number of them may crash.</summary>
+    /// <summary>All members have a data directory and require a quorum. Any number of them may crash.</summary>
     Disks,
 }

@@ -2,14 +2,10 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Collections;
 
-/// <summary>
-/// One run: whole nodes that share a collection, writers on most of them, what goes wrong, and what must be true all the
-/// same.
-/// </summary>
+/// <summary>One run: full nodes share a collection, and most of them write to it while faults are injected.</summary>
 /// <remarks>
-/// After the last fault all members have to show the same, byte for byte. Then one or two more nodes open the collection while
-/// everybody writes, and while those are lost that they get the state from: they have to get it all the same. At the end the
-/// ledger judges what was written and seen, and nothing may be left.
+/// After the last fault, all members must converge byte for byte. Then one or two new nodes must catch up under write load, while their
+/// snapshot sources fail. Finally, the ledger checks the history, and no connections or timers may remain.
 /// </remarks>
 internal sealed class CollectionsWorld : NodeWorld
 {
@@ -40,7 +36,7 @@ internal sealed class CollectionsWorld : NodeWorld
 
     public IReadOnlyList<CollectionNode> Nodes => _nodes;
 
-    /// <summary>Whether writers wait, so that members can be compared.</summary>
+    /// <summary>Whether writers are paused, so that members can be compared.</summary>
     public bool IsHeld { get; private set; }
 
     private IEnumerable<CollectionNode> Members => _nodes.Where(static node => node.Handle is not null);
@@ -94,7 +90,7 @@ internal sealed class CollectionsWorld : NodeWorld
         await CheckNothingIsLeftAsync();
     }
 
-    /// <summary>Nobody writes any more: soon all members are online and show the same.</summary>
+    /// <summary>Pauses the writers, and waits until all members are online and have the same state.</summary>
     private async Task BecomeEqualAsync()
     {
         IsHeld = true;
@@ -111,17 +107,17 @@ internal sealed class CollectionsWorld : NodeWorld
     private bool AreEqual()
     {
         CollectionNode[] members = [.. Members];
-        var first = new Sight("", members[0].Handle!.State, Plan.Subject.See(members[0].Handle!)); // members have it
+        var first = new Sight("", members[0].Handle!.State, Plan.Subject.See(members[0].Handle!)); // members have a handle
         return Array.TrueForAll(members, m => m.Handle!.When.Online().IsMet && !m.IsMerging && m.Handle.State.Revision == first.State.Revision) // as above
             && Array.TrueForAll(members, m => first.IsSame(m.Handle!.State)); // as above
     }
 
-    /// <summary>New nodes get the state while everybody writes, and others vanish meanwhile.</summary>
+    /// <summary>Adds new nodes, which must catch up while writes continue and other nodes fail.</summary>
     private async Task ReceiveLateMembersAsync()
     {
         var mayLead = !Plan.IsMajority && Plan.Roles.All(static r => r == MemberRole.Writer);
         CollectionNode[] early = [.. _nodes];
-        var revision = Members.First().Handle!.State.Revision; // members have it
+        var revision = Members.First().Handle!.State.Revision; // members have a handle
         _ = Spawn("large writes", WriteMuchAsync);
         for (var i = 1 + _random.NextBelow(2); i > 0; i--)
         {
@@ -143,7 +139,7 @@ internal sealed class CollectionsWorld : NodeWorld
         }
     }
 
-    /// <summary>More than some members may buffer while they catch up.</summary>
+    /// <summary>Writes more than some members can buffer while they catch up.</summary>
     private async Task WriteMuchAsync()
     {
         var writer = _nodes.First(static n => n.Writer is not null).Writer!; // by the condition
@@ -160,11 +156,11 @@ internal sealed class CollectionsWorld : NodeWorld
         var isNeeded = !Array.Exists(early, n => n != source && n.Role == MemberRole.Writer);
         switch (_random.NextBelow(3))
         {
-            case 0 when !isNeeded && _faults!.TryLose(source): // made at the start
+            case 0 when !isNeeded && _faults!.TryLose(source): // created in RunAsync
                 await source.StopAsync(crash: _random.NextBelow(2) == 0);
                 break;
             case 1 when Plan.Budget > 0 && _faults!.TryLose(early[0]): // as above
-                // One voter lacks what was written meanwhile, when another one is lost that had it.
+                // One voter misses writes during a partition, and then another voter that has them crashes.
                 await _faults.CutAsync(early[1], TimeSpan.FromSeconds(7));
                 await early[0].StopAsync(crash: true);
                 break;

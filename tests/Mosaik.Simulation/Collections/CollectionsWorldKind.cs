@@ -4,8 +4,8 @@ namespace Mosaik.Simulation.Collections;
 /// The world <c>collections</c>: whole nodes that share a collection, in virtual time on the in-memory transport.
 /// </summary>
 /// <param name="variant">
-/// <c>collections/founding</c>: four voters in trouble while they found their group; <c>collections/plain</c>: half of the nodes are
-/// plain; <c>collections/disks</c>: all have a data directory, and crash together.
+/// <c>collections/founding</c> injects faults while four voters bootstrap. In <c>collections/plain</c>, half of the nodes behave like Rust
+/// nodes. In <c>collections/disks</c>, all have a data directory and crash together.
 /// </param>
 internal sealed class CollectionsWorldKind(CollectionsVariant variant = CollectionsVariant.Any) : IWorld
 {
@@ -22,7 +22,7 @@ internal sealed class CollectionsWorldKind(CollectionsVariant variant = Collecti
     public string Summary =>
         "4-6 whole nodes that share a collection of any kind; writes, comparisons, snapshots, late members, restarts";
 
-    /// <summary>A seed is a minute of whole nodes, a quarter of a second of computing.</summary>
+    /// <summary>A seed simulates full nodes for a minute, which takes a quarter of a second of CPU time.</summary>
     public int SeedsAmongAll(int seeds) => (seeds + 2) / 3;
 
     public RunResult Run(ulong seed, RunOptions options)

@@ -1,9 +1,9 @@
 namespace Mosaik.Simulation.Collections;
 
-/// <summary>What a node has a collection for.</summary>
+/// <summary>The role of a node in the collection.</summary>
 internal enum MemberRole
 {
-    /// <summary>Writes, and leads if need be.</summary>
+    /// <summary>Writes, and can become the leader.</summary>
     Writer,
 
     /// <summary>Writes and never leads.</summary>

@@ -3,10 +3,10 @@ using Mosaik.Simulation.Collections.Kinds;
 
 namespace Mosaik.Simulation.Collections;
 
-/// <summary>What a member showed at one revision.</summary>
-/// <param name="By">The member, as it was.</param>
+/// <summary>The state that a member exposed at one revision.</summary>
+/// <param name="By">A description of the member at that time.</param>
 /// <param name="State">The state, whose bytes have to be the same everywhere.</param>
-/// <param name="Content">The same through the public interface, read when it is judged.</param>
+/// <param name="Content">The same state through the public API, decoded lazily.</param>
 internal sealed record Sight(string By, CollectionState State, Func<Content> Content)
 {
     /// <summary>Whether another state has the same items in the same order, byte for byte.</summary>

@@ -6,13 +6,13 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Collections;
 
-/// <summary>Writes through one handle, one after the other or several at once, until the handle ends or the world stops.</summary>
+/// <summary>Issues sequential and concurrent writes through one handle, until the handle closes or the run stops.</summary>
 internal sealed class Writer(CollectionsWorld world, CollectionNode node, CollectionReader handle, int life)
 {
     private const int MostAtOnce = 4;
     private const int FillAtOnce = 500;
 
-    /// <summary>No cut, pause or election lasts longer than this.</summary>
+    /// <summary>No partition, pause or election lasts longer than this.</summary>
     private const double LongestWriteSeconds = 60;
 
     private readonly SimulationRandom _random = world.RandomOf($"writer/{node.Index}/{life}");
@@ -63,7 +63,7 @@ internal sealed class Writer(CollectionsWorld world, CollectionNode node, Collec
     private Task DrawAsync(CancellationToken cancellationToken = default) =>
         WriteAsync(world.Plan.Subject.Draw(handle, _random), cancellationToken);
 
-    /// <summary>The wait is given up, the write is not.</summary>
+    /// <summary>Cancels the wait for a write. The write may still be applied.</summary>
     private async Task DrawAndCancelAsync()
     {
         using var cancel = new CancellationTokenSource();
@@ -88,7 +88,7 @@ internal sealed class Writer(CollectionsWorld world, CollectionNode node, Collec
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // Nobody will ever tell.
+            // The outcome stays unknown.
         }
         catch (Exception e) when (e is NetworkClosedException or ObjectDisposedException && !node.IsRunning)
         {

@@ -4,8 +4,8 @@ using Mosaik.Quic;
 namespace Mosaik.Simulation.Disks;
 
 /// <summary>
-/// A disk with a cache in front of it. A killed process leaves the cache as it is; a power cut keeps or loses every unflushed sector and
-/// every unflushed name by chance, in any order. After a failed flush the sectors count as written and are not, as Linux has it.
+/// A simulated disk with a page cache. Killing a process preserves the cache. A power loss keeps or drops each unflushed sector and
+/// directory entry at random. As on Linux, a failed flush marks sectors as clean without persisting them.
 /// </summary>
 internal sealed class FakeDisk(RandomSource random)
 {
@@ -14,10 +14,10 @@ internal sealed class FakeDisk(RandomSource random)
     private readonly List<FakeFolder> _folders = [];
     private FakeFolder? _root;
 
-    /// <summary>The uppermost folder.</summary>
+    /// <summary>The root directory.</summary>
     public IDisk Root => _root ??= Add("/data");
 
-    /// <summary>After so many more operations the process is killed, wherever it is then.</summary>
+    /// <summary>The number of disk operations until the process is killed.</summary>
     public int OperationsLeft { get; set; } = int.MaxValue;
 
     /// <summary>Whether the next flush of a file fails.</summary>
@@ -26,7 +26,7 @@ internal sealed class FakeDisk(RandomSource random)
     /// <summary>The name of a file that cannot be replaced, as on Windows while another process reads it.</summary>
     public string? FileInUse { get; set; }
 
-    /// <summary>What fits on it, in bytes.</summary>
+    /// <summary>The capacity in bytes.</summary>
     public long Capacity { get; set; } = long.MaxValue;
 
     /// <summary>The total size of all writes.</summary>
@@ -35,14 +35,16 @@ internal sealed class FakeDisk(RandomSource random)
     /// <summary>Bytes of all files.</summary>
     public long Used => _folders.Sum(folder => folder.Used);
 
-    /// <summary>Loses power.</summary>
+    /// <summary>Simulates a power loss.</summary>
     public void Cut()
     {
         foreach (var folder in _folders)
             folder.Cut(random);
     }
 
-    /// <summary>Changes one bit of what is on the disk, where it may; tells where, null when there is no such place.</summary>
+    /// <summary>
+    /// Flips one bit in a random block that <paramref name="isAllowed"/> accepts. Returns its location, or null if there is no such block.
+    /// </summary>
     public string? Flip(Func<string, int, bool> isAllowed)
     {
         var places = _folders.SelectMany(f => f.Blocks()).Where(p => isAllowed(p.Name, p.Block)).ToArray();

@@ -3,7 +3,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Simulation.Disks;
 
-/// <summary>One file of a <see cref="FakeDisk"/>: what programs see, and what is on the disk.</summary>
+/// <summary>One file of a <see cref="FakeDisk"/>, with its cached and its durable content.</summary>
 internal sealed class FakeFile(FakeDisk disk) : IDiskFile
 {
     private const int Sector = 512;
@@ -58,7 +58,7 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
     /// <inheritdoc/>
     public void Dispose()
     {
-        // What was written stays, as with files of an operating system.
+        // Closing a file keeps its cached writes, as in an operating system.
     }
 
     /// <summary>Extends an empty file if the disk has space. The new length is not durable until the next flush.</summary>
@@ -71,7 +71,7 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
         return true;
     }
 
-    /// <summary>Loses power: of the unflushed sectors some are there, some are not, a few in part.</summary>
+    /// <summary>Simulates a power loss: each unflushed sector is persisted, lost, or occasionally torn.</summary>
     public void Cut(RandomSource random)
     {
         var kept = random.NextDouble() < 0.3 ? 0 : random.NextDouble();
@@ -85,7 +85,7 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
         _cache = [.. _disk];
     }
 
-    /// <summary>Changes one bit of a block; returns its place.</summary>
+    /// <summary>Flips one bit of a block, and returns its byte offset in the file.</summary>
     public int Flip(int block, RandomSource random)
     {
         var at = Math.Min(_cache.Length - 1, (block * 4096) + random.NextBelow(4096));

@@ -80,7 +80,7 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
         _changes.Clear();
     }
 
-    /// <summary>Loses power: each change of a name since the last flush is there or not.</summary>
+    /// <summary>Simulates a power loss: each directory change since the last flush is persisted or lost at random.</summary>
     public void Cut(RandomSource random)
     {
         foreach (var change in _changes)

@@ -8,8 +8,8 @@ using Mosaik.Simulation.Disks;
 namespace Mosaik.Simulation.Journal;
 
 /// <summary>
-/// One run: several lives of one member, which writes down what it remembers, until it is killed or the power goes. Each start must bring
-/// back a memory that was written, and none older than the last flush.
+/// One run: a member writes its journal and is restarted repeatedly after a kill or a power loss. Each start must recover a state that was
+/// written, and none older than the last flush.
 /// </summary>
 internal sealed class JournalWorld
 {
@@ -23,7 +23,7 @@ internal sealed class JournalWorld
     private readonly FakeDisk _disk;
     private readonly Incarnation _incarnation;
 
-    // What was ever to be written, in order; the last one that was flushed.
+    // Every state whose write was attempted, in order, and the index of the last one that was flushed.
     private readonly List<Memory> _written = [Memory.None];
     private int _flushed;
     private ulong _value;
@@ -60,7 +60,7 @@ internal sealed class JournalWorld
         }
     }
 
-    /// <summary>One process; false when the run is over.</summary>
+    /// <summary>Runs one process. Returns false when the run is over.</summary>
     private bool Live()
     {
         var log = new InMemoryLogStore();
@@ -99,7 +99,7 @@ internal sealed class JournalWorld
         _loop.Record(0, "started", (ulong)at);
     }
 
-    /// <summary>Writes for a while; false when the disk has failed it.</summary>
+    /// <summary>Makes random writes. Returns false if a disk operation failed.</summary>
     private bool Work(JournalFiles files, InMemoryLogStore log, Memory now)
     {
         try
@@ -127,7 +127,7 @@ internal sealed class JournalWorld
         }
     }
 
-    /// <summary>Entries are replaced and added, terms and votes change: one batch.</summary>
+    /// <summary>Writes one batch that truncates and appends entries, and changes the term and the vote.</summary>
     private Memory Change(JournalFiles files, InMemoryLogStore log, Memory now)
     {
         var batch = new JournalBatch();
@@ -154,14 +154,14 @@ internal sealed class JournalWorld
         }, next => files.Write(batch, new Term(next.Term), next.Vote, new LogIndex((ulong)next.Committed)));
     }
 
-    /// <summary>The state at a committed entry becomes a file of its own, and the journal goes on from it.</summary>
+    /// <summary>Takes a snapshot at a committed entry, and compacts the log up to it.</summary>
     private Memory Save(JournalFiles files, InMemoryLogStore log, Memory now)
     {
         var at = Math.Max((int)log.Available.Start.Value, 1 + _plan.NextBelow(now.Committed));
         return at > now.Committed ? now : GoOn(files, log, now, at);
     }
 
-    /// <summary>The state of another member takes the place of everything here.</summary>
+    /// <summary>Replaces the local state with another member's snapshot.</summary>
     private Memory Install(JournalFiles files, InMemoryLogStore log, Memory now)
     {
         _hasInstalled = true;
@@ -215,12 +215,14 @@ internal sealed class JournalWorld
         return new GroupMember(PeerId.FromRawUnchecked(bytes), _incarnation);
     }
 
-    /// <summary>A bit on the disk changes while nothing runs: it is noticed, and in a state it costs nothing.</summary>
+    /// <summary>
+    /// Flips a bit on the disk and reopens the journal. Corruption must be detected, and a corrupted local snapshot must lose no data.
+    /// </summary>
     private bool TryFlip(JournalFiles files)
     {
         _disk.OperationsLeft = int.MaxValue;
 
-        // An idle journal ends with an empty batch: only that one can be taken for a write that was not finished.
+        // An idle journal ends with an empty batch, so only that batch can be mistaken for a torn write.
         var last = _written[_flushed];
         files.Write(new JournalBatch(), new Term(last.Term), last.Vote, new LogIndex((ulong)last.Committed));
         var end = files.End;

@@ -4,7 +4,7 @@ using Mosaik.Groups.Persistence.Protocol;
 
 namespace Mosaik.Simulation.Journal;
 
-/// <summary>What a member remembers: term, vote, and a log of values.</summary>
+/// <summary>The persistent Raft state of a member: term, vote, and a log of values.</summary>
 internal sealed record Memory(ulong Term, GroupMember? Vote, IReadOnlyList<(ulong Term, ulong Value)> Entries, int Committed)
 {
     private const int EntryLength = 2 * sizeof(ulong);
@@ -32,7 +32,7 @@ internal sealed record Memory(ulong Term, GroupMember? Vote, IReadOnlyList<(ulon
         return bytes;
     }
 
-    /// <summary>The first entries, as a state of several pieces.</summary>
+    /// <summary>Encodes the first <paramref name="count"/> entries as a snapshot in several chunks.</summary>
     public IEnumerable<byte[]> Pieces(int count)
     {
         foreach (var chunk in Entries.Take(count).Chunk(100))
@@ -48,7 +48,7 @@ internal sealed record Memory(ulong Term, GroupMember? Vote, IReadOnlyList<(ulon
         }
     }
 
-    /// <summary>The committed index is a hint: it may be behind, and has no say here.</summary>
+    /// <summary>Ignores the commit index, which is only a hint and may lag.</summary>
     public bool Equals(Memory? other) =>
         other is not null && Term == other.Term && Vote == other.Vote && Entries.SequenceEqual(other.Entries);
 

@@ -4,7 +4,10 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Simulation.Keeping;
 
-/// <summary>Majority: keeps books from what leaves the members, and holds each of them to it in its next life.</summary>
+/// <summary>
+/// Checks Raft's safety under <c>Majority</c>. It records the votes and acknowledgements that members send, which must survive their
+/// restarts.
+/// </summary>
 internal sealed class DisksOracle
 {
     private readonly Dictionary<(GroupMember Voter, Term Term), GroupMember> _votes = [];
@@ -15,10 +18,10 @@ internal sealed class DisksOracle
     private readonly HashSet<string> _acknowledged = new(StringComparer.Ordinal);
     private string? _founding;
 
-    /// <summary>How many commands a strong read has to see that begins now.</summary>
+    /// <summary>The minimum number of commands that a strong read must see if it starts now.</summary>
     public int Floor { get; private set; }
 
-    /// <summary>A message leaves a member.</summary>
+    /// <summary>Records a message that a member sends.</summary>
     public void Sent(Process from, Process to, ReadOnlySpan<byte> message)
     {
         var promise = _promises.GetValueOrDefault(from.Member);
@@ -43,7 +46,7 @@ internal sealed class DisksOracle
         _promises[from.Member] = promise;
     }
 
-    /// <summary>A member has read its disk.</summary>
+    /// <summary>Checks the state that a member has recovered from its disk.</summary>
     public void Started(Process process)
     {
         var (term, granted) = _promises.GetValueOrDefault(process.Member);
@@ -53,12 +56,12 @@ internal sealed class DisksOracle
         if (core.VotedFor is var vote && _votes.TryGetValue((process.Member, core.Term), out var given) && vote != given)
             Fail("promises are kept", $"{process} remembers a vote for {vote}, and has given it to {given}");
 
-        // A later leader may have taken it back.
+        // A later leader may have truncated the entry, so check it only within the same term.
         if (core.Term == term && granted.Index > log.Available.Start && log.TermAt(granted.Index) != granted.Term)
             Fail("promises are kept", $"{process} has answered for {granted}");
     }
 
-    /// <summary>The effects of a turn leave.</summary>
+    /// <summary>Checks a member when the effects of a step are released.</summary>
     public void Look(Process process)
     {
         var (core, state) = (process.Core, process.Machine.State);
@@ -90,7 +93,7 @@ internal sealed class DisksOracle
             Fail("reads are linearizable", $"{process} is answered {commands} commands, and {floor} were acknowledged before");
     }
 
-    /// <summary>At rest: everything that was ever committed is there.</summary>
+    /// <summary>Checks that an idle member has every acknowledged command.</summary>
     public void Judge(Process process)
     {
         if (_acknowledged.Except(process.Machine.State, StringComparer.Ordinal).FirstOrDefault() is { } lost)

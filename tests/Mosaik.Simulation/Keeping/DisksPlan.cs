@@ -4,14 +4,14 @@ using Mosaik.Simulation.Deployments;
 
 namespace Mosaik.Simulation.Keeping;
 
-/// <summary>One run, drawn from its seed.</summary>
-/// <param name="Nodes">How many there are; all can be voters.</param>
+/// <summary>The parameters of one run, drawn from its seed.</summary>
+/// <param name="Nodes">The number of nodes. All can be voters.</param>
 /// <param name="Voters">The n of Majority(n); 0 = Available.</param>
-/// <param name="Members">What the members are told of their number; 0 = nothing.</param>
-/// <param name="Tail">Entries that are kept behind a saved state; null = the machine saves none.</param>
-/// <param name="SlowestFlush">The usual longest time of a job, in milliseconds.</param>
-/// <param name="SaveAfterBlocks">When a state is saved.</param>
-/// <param name="Faults">How many there are.</param>
+/// <param name="Members">The configured number of members, or 0 if it is not set.</param>
+/// <param name="Tail">The number of log entries retained before a snapshot, or null if the state machine takes no snapshots.</param>
+/// <param name="SlowestFlush">The usual maximum duration of a disk job, in milliseconds.</param>
+/// <param name="SaveAfterBlocks">The number of journal blocks after which a snapshot is taken.</param>
+/// <param name="Faults">The number of faults.</param>
 internal sealed record DisksPlan(int Nodes, int Voters, int Members, int? Tail, int SlowestFlush, int SaveAfterBlocks, int Faults)
 {
     public bool IsMajority => Voters > 0;
@@ -25,7 +25,7 @@ internal sealed record DisksPlan(int Nodes, int Voters, int Members, int? Tail, 
         SnapshotRetryDelay = TimeSpan.FromSeconds(1),
     };
 
-    /// <summary>Seven places for a group that is bootstrapped with one, three or five voters.</summary>
+    /// <summary>Seven hosts for a group that is bootstrapped with one, three or five voters.</summary>
     public static DisksPlan DrawForVoterChanges(RandomSource random) =>
         Draw(random) with { Nodes = 7, Voters = random.Pick(1, 3, 3, 3, 5), Members = 0 };
 

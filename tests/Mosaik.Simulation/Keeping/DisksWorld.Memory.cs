@@ -40,7 +40,7 @@ internal sealed partial class DisksWorld
                 ScaleBelowVoters();
         }
 
-        // These faults may cost the quorum, so only safety is judged.
+        // These faults may cost the quorum, so only safety is checked.
         StartMore(_places.Length);
         RestWithVoters("at the end");
         _isCalm = false;
@@ -51,7 +51,10 @@ internal sealed partial class DisksWorld
         Pass(TimeSpan.FromSeconds(12));
     }
 
-    /// <summary>The members without disks go down to any number, and return one by one. Writes work whenever a majority of n runs.</summary>
+    /// <summary>
+    /// Scales down to any number of members, those without disks first, and back up one by one. Writes must work once a majority of the
+    /// voter count runs.
+    /// </summary>
     private void ScaleBelowVoters()
     {
         for (var steps = 1 + _script.NextBelow(3); steps > 0; steps--)

@@ -3,21 +3,21 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Simulation.Keeping;
 
-// What happens in a run, and what must come of it.
+// The default scenario: its faults and its expected outcomes.
 internal sealed partial class DisksWorld
 {
     private const int Patience = 90;
 
     private bool _isCutShort;
 
-    /// <summary>Whether a disk may be lost: every other member has the complete roster, and no other entry, on its own.</summary>
+    /// <summary>Whether a disk may be lost: every member has persisted the complete voter set, and has no uncommitted entry.</summary>
     private bool CanSpareOne => Plan.Voters > 2 && IsAtRest && Running.All(static p => p.IsSettled);
 
     private bool IsAtRest => _places.All(static place => place.IsOff || place.Process is { Core.IsVoterSetComplete: true })
         && Running.Count(static p => p.Core.Role == RaftRole.Leader) == 1
         && Running.Select(static p => (p.Core.Committed, p.Core.Term)).Distinct().Count() == 1
 
-        // Available: a leader begins without an entry, so what a follower has beyond its log stays there until the next command.
+        // Under Available, a new leader appends no entry, so a follower keeps entries beyond the leader's log until the next command.
         && Running.All(p => p.Core.Committed == p.Core.LogPosition || (!Plan.IsMajority && p.Core.Role != RaftRole.Leader));
 
     public void Run()
@@ -39,7 +39,7 @@ internal sealed partial class DisksWorld
             RestartAll();
     }
 
-    /// <summary>Members begin apart, and the sides change in the middle of elections.</summary>
+    /// <summary>Starts the members at random times, and changes partitions in the middle of the bootstrap elections.</summary>
     private void Found()
     {
         foreach (var place in _places)
@@ -58,7 +58,9 @@ internal sealed partial class DisksWorld
         Pass(Milliseconds(_script, 8000));
     }
 
-    /// <summary>The founder keeps a bare majority of its roster. The others may be enough to found another group.</summary>
+    /// <summary>
+    /// Partitions the first leader with a bare majority of its voters. The other side may be large enough to bootstrap a second group.
+    /// </summary>
     private void SplitRoster(Process founder)
     {
         var kept = founder.Core.CurrentVoters.Where(m => m != founder.Member).Take(Plan.Voters / 2).Append(founder.Member).ToArray();
@@ -93,7 +95,7 @@ internal sealed partial class DisksWorld
                 place.Disk.Capacity = place.Disk.Used + _script.NextBelow(8 * JournalBlock.Size);
                 break;
             case 6:
-                // In the middle of an election, and back before it is over.
+                // Restart members in the middle of an election, so quickly that they return before it is over.
                 foreach (var leader in Running.Where(static p => p.Core.Role == RaftRole.Leader).ToArray())
                     Bounce(leader.Place);
                 Until(() => Running.Any(static p => p.Core.Role == RaftRole.Candidate), 6);
@@ -128,7 +130,7 @@ internal sealed partial class DisksWorld
             place.Side = 0;
     }
 
-    /// <summary>Majority: one disk is lost, damaged or put back from a copy; or all but one are gone.</summary>
+    /// <summary>Under <c>Majority</c>: one disk is lost, corrupted or restored from a stale copy, or all disks but one are lost.</summary>
     private void LoseDisk()
     {
         var place = _places[_script.NextBelow(_places.Length)];
@@ -164,7 +166,7 @@ internal sealed partial class DisksWorld
         place.IsDamaged = place.Disk.Flip(static (name, _) => name != "group") is not null;
     }
 
-    /// <summary>Even when all have been started again, somebody knows.</summary>
+    /// <summary>A stale copy must be detected even if all members have restarted.</summary>
     private void PutBack(Place place, Disks.FakeDisk copy)
     {
         Loop.Faults.Count(FaultKind.Repeat);
@@ -191,7 +193,7 @@ internal sealed partial class DisksWorld
         GroupFolder.Recover(opened, survivor.Peer);
         opened.Files.Dispose();
 
-        // Alone at first: enough empty members would found a group of their own, as they do whenever a majority of disks is lost.
+        // Start the members one by one. Enough empty members would bootstrap a separate group, as always when a majority of disks is lost.
         Start(survivor);
         foreach (var other in _places)
         {
@@ -202,11 +204,11 @@ internal sealed partial class DisksWorld
         Rest("after a recovery");
     }
 
-    /// <summary>Available: the member with the oldest disk is up long before the others, and takes nothing back.</summary>
+    /// <summary>Under <c>Available</c>: the member with the stalest disk starts long before the others, and must not cause a rollback.</summary>
     private void LeaveOneBehind()
     {
         var stale = _places[_script.NextBelow(_places.Length)];
-        Write(); // one that has nothing is like a new one
+        Write(); // a member without entries would be like a new member
         Stop(stale, losesPower: true);
         _hasClients = true;
         Pass(TimeSpan.FromSeconds(10));
@@ -240,7 +242,7 @@ internal sealed partial class DisksWorld
             throw new InvariantViolationException("what was at rest stays", $"{loser} lacks some of {before.Length} commands");
     }
 
-    /// <summary>Clients get something committed.</summary>
+    /// <summary>Runs clients until more commands are committed.</summary>
     private void Write()
     {
         var before = Running.Select(static p => p.Machine.State.Count).DefaultIfEmpty().Max();
@@ -249,7 +251,7 @@ internal sealed partial class DisksWorld
         Rest("after more commands");
     }
 
-    /// <summary>No more faults and no more calls: all come to have the same, on their disks too.</summary>
+    /// <summary>Stops faults and calls, and waits until all members have converged and flushed their journals.</summary>
     private void Rest(string when)
     {
         (_isCalm, _hasClients) = (true, false);
@@ -274,7 +276,7 @@ internal sealed partial class DisksWorld
 
     private void Pass(TimeSpan time) => Until(static () => false, time.TotalSeconds);
 
-    /// <summary>Whether something comes true in time. It is looked at every few milliseconds.</summary>
+    /// <summary>Runs the simulation until a polled condition holds. Returns false on a timeout.</summary>
     private bool Until(Func<bool> condition, double seconds)
     {
         var (end, next, isMet) = (Loop.Now + TimeSpan.FromSeconds(seconds), TimeSpan.Zero, false);

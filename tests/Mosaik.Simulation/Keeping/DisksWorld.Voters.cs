@@ -50,7 +50,7 @@ internal sealed partial class DisksWorld
         }
     }
 
-    /// <summary>Any members stop at about the same time, and as many as the group has voters stay. No call may fail.</summary>
+    /// <summary>Stops random members at about the same time, down to the voter count. No call may fail.</summary>
     private void ScaleDown()
     {
         var stopping = Shuffled(static place => !place.IsOff)[_voters..];
@@ -188,7 +188,7 @@ internal sealed partial class DisksWorld
         }
     }
 
-    /// <summary>Continues when a condition holds after a turn whose effects have left, or when the time is over.</summary>
+    /// <summary>Runs <paramref name="next"/> when the condition holds and no effects are waiting for the disk, or after the timeout.</summary>
     private void When(Process process, Func<bool> condition, double seconds, Action next)
     {
         var end = Loop.Now + TimeSpan.FromSeconds(seconds);

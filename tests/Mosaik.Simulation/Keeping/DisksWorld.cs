@@ -7,7 +7,9 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Keeping;
 
-/// <summary>One run: members, their bonds and their clients. What happens to them is in the other part.</summary>
+/// <summary>
+/// One run. This file simulates the members, their bonds and their clients. The scenarios are in the other files of this class.
+/// </summary>
 internal sealed partial class DisksWorld
 {
     private static readonly GroupId Group = GroupId.From("disks");
@@ -36,16 +38,16 @@ internal sealed partial class DisksWorld
 
     public DisksPlan Plan { get; }
 
-    /// <summary>For the members.</summary>
+    /// <summary>The random source of the members.</summary>
     public RandomSource Random { get; }
 
     private IEnumerable<Process> Running => _places.Select(static place => place.Process).OfType<Process>();
 
-    /// <summary>How long a disk takes: now and then longer than an election.</summary>
+    /// <summary>Draws the duration of a disk operation, which is occasionally longer than an election.</summary>
     public TimeSpan DiskTime() => _isCalm ? Milliseconds(_times, 5)
         : Milliseconds(_times, _times.NextBelow(150) == 0 ? 4000 : Plan.SlowestFlush);
 
-    /// <summary>A disk has failed its member, which ends and is started again.</summary>
+    /// <summary>Stops a member after a disk error, and restarts it later.</summary>
     public void OnFailed(Place place, IOException error)
     {
         if (error is JournalDamagedException)
@@ -55,7 +57,7 @@ internal sealed partial class DisksWorld
         Later(2000, () => Start(place));
     }
 
-    /// <summary>What a turn has asked for leaves.</summary>
+    /// <summary>Checks and executes the effects of a member's step.</summary>
     public void CarryOut(Process process)
     {
         var effects = process.Effects;
@@ -151,7 +153,7 @@ internal sealed partial class DisksWorld
             place.Disk.Cut();
     }
 
-    /// <summary>One end of a bond will notice that it is gone, unless another has taken its place by then.</summary>
+    /// <summary>Reports a lost bond to one end after a random delay, unless a new bond has replaced it by then.</summary>
     private void Hang(Process process, long number, int mostMilliseconds) => Later(mostMilliseconds, () => process.Give(() =>
     {
         if (process.Bonds.Remove(number, out var wire))
@@ -170,7 +172,7 @@ internal sealed partial class DisksWorld
         }));
     }
 
-    /// <summary>Bonds come and go with the sides, and clients call: again and again.</summary>
+    /// <summary>Periodically opens and closes bonds to match the partition, and makes client calls.</summary>
     private void Tick()
     {
         foreach (var one in Running.ToArray())

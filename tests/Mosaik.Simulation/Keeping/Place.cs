@@ -5,7 +5,7 @@ using Mosaik.Simulation.Disks;
 
 namespace Mosaik.Simulation.Keeping;
 
-/// <summary>Where a member runs: its name stays, processes and disks come and go.</summary>
+/// <summary>The host of a member. Its peer id is fixed, while its process and disk can be replaced.</summary>
 internal sealed class Place(int index, RandomSource random)
 {
     public int Index => index;
@@ -20,10 +20,10 @@ internal sealed class Place(int index, RandomSource random)
     /// <summary>The last entry of the last batch that was flushed.</summary>
     public LogIndex OnDisk { get; set; }
 
-    /// <summary>Bonds exist between places of one side only.</summary>
+    /// <summary>The host's side of the network partition. Bonds exist only within a side.</summary>
     public int Side { get; set; }
 
-    /// <summary>Whether it is scaled away: no process starts here.</summary>
+    /// <summary>Whether a scale-down has removed the host, so that no process starts on it.</summary>
     public bool IsOff { get; set; }
 
     /// <summary>The voter count of the next process; 0 = that of the plan.</summary>
@@ -37,16 +37,16 @@ internal sealed class Place(int index, RandomSource random)
     /// <summary>Whether it joins a group that others bootstrap.</summary>
     public bool OnlyJoins { get; set; }
 
-    /// <summary>Why it may end: its disk is an old copy.</summary>
+    /// <summary>Whether the disk is a stale copy, in which case the member is allowed to terminate.</summary>
     public bool IsCopy { get; set; }
 
-    /// <summary>Why it may begin anew: a bit on its disk was flipped, or a file deleted.</summary>
+    /// <summary>Whether a bit was flipped or a file deleted on the disk, in which case the member is allowed to start empty.</summary>
     public bool IsDamaged { get; set; }
 
-    /// <summary>The disk is gone, and an empty one is there.</summary>
+    /// <summary>Replaces the disk with an empty one.</summary>
     public void Wipe() => (Disk, IsCopy, IsDamaged) = (new FakeDisk(random), false, false);
 
-    /// <summary>A disk with what this one has now.</summary>
+    /// <summary>Returns a copy of the disk's current files.</summary>
     public FakeDisk Copy()
     {
         var copy = new FakeDisk(random);

@@ -9,7 +9,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Keeping;
 
-/// <summary>One life of a member: a core and its journal, driven in the order that both ask of their owner.</summary>
+/// <summary>One process of a member: a Raft core and its journal, driven in the call order that they require.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "A simulated process is killed, and closes no file.")]
 internal sealed class Process : IStateStore
 {
@@ -67,21 +67,21 @@ internal sealed class Process : IStateStore
 
     public RaftEffects Effects { get; } = new();
 
-    /// <summary>Its bonds by their numbers: who is at the other end.</summary>
+    /// <summary>The outgoing side of each bond, by bond number.</summary>
     public SortedDictionary<long, Wire> Bonds { get; } = [];
 
-    /// <summary>Whether it has been told to stop, and takes no more calls.</summary>
+    /// <summary>Whether the process is shutting down, and accepts no more calls.</summary>
     public bool IsStopping { get; set; }
 
-    /// <summary>Whether the effects of its last turn wait for the disk.</summary>
+    /// <summary>Whether the effects of the last step are waiting for the disk.</summary>
     public bool IsHeld => _isHeld;
 
     public bool IsAlive => Place.Process == this;
 
-    /// <summary>Whether all that it knows is on its disk, with an empty batch behind it.</summary>
+    /// <summary>Whether everything is flushed, and the journal ends with an empty batch.</summary>
     public bool IsSettled => _journal.IsIdle;
 
-    /// <summary>Something for the core: at once, unless it has to wait for the disk.</summary>
+    /// <summary>Queues an input for the core. It runs immediately unless the process is paused or waiting for the disk.</summary>
     public void Give(Action input)
     {
         _inputs.Enqueue(input);
@@ -141,7 +141,7 @@ internal sealed class Process : IStateStore
     void IStateStore.Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) =>
         Machine.Load(pieces.SelectMany(static piece => Encoding.UTF8.GetString(piece.Span).Split('\n')));
 
-    // The work is done at some moment of its time, and the loop hears of it later.
+    // The job executes after one random delay, and its completion is reported after another.
     private void Run(JournalJob job, LogIndex? last) => _loop.Schedule(_loop.Now + _world.DiskTime(), () =>
     {
         if (!IsAlive)
@@ -191,7 +191,7 @@ internal sealed class Wire(Process to, long number)
 {
     public Process To => to;
 
-    /// <summary>By which both ends know it.</summary>
+    /// <summary>The bond's number, which is the same at both ends.</summary>
     public long Number => number;
 
     /// <summary>When the last message arrives.</summary>

@@ -5,7 +5,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Caching;
 
-/// <summary>The rules of a cache, one by one.</summary>
+/// <summary>Unit tests of the cache protocol's core.</summary>
 public sealed class CacheCoreTests
 {
     private static readonly CacheSettings Tiny = CoreNet.Usual with { MaxBytes = 4 * (CacheEntry.Overhead + 8) };
@@ -17,7 +17,7 @@ public sealed class CacheCoreTests
         net.Write(0, 0, 0);
         for (var key = 1; key < 20; key++)
         {
-            net[0].Table.Find(CoreNet.Key(0))!.RecordRead(net.Now); // it is to stay
+            net[0].Table.Find(CoreNet.Key(0))!.RecordRead(net.Now); // reading protects it from eviction
             net.Write(0, key, key);
         }
 
@@ -159,7 +159,7 @@ public sealed class CacheCoreTests
             net.Write(0, key, key);
         net.Run(0.1);
 
-        // Node 1 tells node 2 that there was a write. Then both who have it are gone.
+        // Node 1 reports the write's existence to node 2. Then both nodes that have the write crash.
         net.Delays = static (from, to) => (from, to) == (0, 2) ? [] : [1];
         net.Write(0, 7, null);
         net.Run(1.1);

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Caching;
 
-/// <summary>The bounds of a cache's core, and rules that a whole network seldom meets.</summary>
+/// <summary>The limits of a cache's core, and cases that a full network rarely reaches.</summary>
 public sealed class CachePartTests
 {
     private const ulong Self = 5, Other = 2;

@@ -5,20 +5,20 @@ using Mosaik.Testing;
 namespace Mosaik.Tests.Caching;
 
 /// <summary>
-/// Cores that write, remove, ask and make at random, with little room and clocks that differ. <c>MOSAIK_CACHE_SEEDS=5000</c> runs many;
-/// <c>MOSAIK_CACHE_SEED</c> names the first.
+/// Randomized tests of cache cores that write, remove, look up and compute values, with small capacities and clock skew.
+/// <c>MOSAIK_CACHE_SEEDS=5000</c> sets the number of seeds, and <c>MOSAIK_CACHE_SEED</c> the first seed.
 /// </summary>
 public sealed class CacheSeedTests
 {
     public enum Weather
     {
-        /// <summary>Messages are late, repeated and out of order.</summary>
+        /// <summary>Messages are delayed, duplicated and reordered.</summary>
         Calm,
 
-        /// <summary>Some are lost, too.</summary>
+        /// <summary>Some messages are also lost.</summary>
         Lossy,
 
-        /// <summary>Many are lost or seconds late, links are cut one way or both, nodes are killed and start again.</summary>
+        /// <summary>Many messages are lost or delayed by seconds, links fail in one or both directions, and nodes restart.</summary>
         Stormy,
     }
 
@@ -37,7 +37,7 @@ public sealed class CacheSeedTests
     private static ulong Setting(string name, ulong usual) =>
         Environment.GetEnvironmentVariable(name) is { } text ? ulong.Parse(text, CultureInfo.InvariantCulture) : usual;
 
-    /// <summary>One seed. Its books are kept from the calls and the messages, not from the tables.</summary>
+    /// <summary>The run of one seed. Its expectations come from the calls and the messages, not from the cores' tables.</summary>
     private sealed class Story
     {
         private const int Keys = 8, LongestCalmDelay = 40;
@@ -187,7 +187,7 @@ public sealed class CacheSeedTests
         private static int KeyOf(byte[] bytes) => bytes[0] / 2;
 
         private CacheVersion? LiveVersion(CacheCore core, int key) =>
-            core.Table.Find(CoreNet.Key(key)) is { } entry && entry.IsLiveAt(_net.Now) ? _versionOf[CoreNet.ValueOf(entry)!.Value] : null; // it lives
+            core.Table.Find(CoreNet.Key(key)) is { } entry && entry.IsLiveAt(_net.Now) ? _versionOf[CoreNet.ValueOf(entry)!.Value] : null; // a live entry has a value
 
         private void Check(CacheCore core)
         {
@@ -209,7 +209,10 @@ public sealed class CacheSeedTests
             _awaited.RemoveAll(write => write.Core == core && write.Version.Number <= core.Delivered && CheckDelivered(write.Key, write.Version));
         }
 
-        /// <summary>Where a write was lost from the log, what it has replaced is only doubted.</summary>
+        /// <summary>
+        /// Checks that no node serves an older value. Skipped if the write log can overflow, because older values are then invalidated only
+        /// gradually.
+        /// </summary>
         private bool CheckDelivered(int key, CacheVersion version)
         {
             if (_weather == Weather.Calm && _hasRoom)
@@ -241,7 +244,10 @@ public sealed class CacheSeedTests
             });
         }
 
-        /// <summary>Nobody has less than a node that runs has heard; and where nothing had to be lost, all have the last write.</summary>
+        /// <summary>
+        /// No node may serve a version older than one that a running node has seen. With enough capacity and no severe faults, all must
+        /// have the last write.
+        /// </summary>
         private void CheckAgreement(int key)
         {
             var lookups = _net.Cores.Keys.Where(place => _net.Peek(place, key) is null).Select(place => _net.Ask(place, key)).ToArray();

@@ -64,7 +64,7 @@ public sealed class CacheTests : IDisposable
         caches[0].Set("read", 1, TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(10));
         caches[0].Set("unread", 1, slidingLifetime: TimeSpan.FromSeconds(10));
 
-        // The read after 2 s is told to nobody, so the next reader has to ask.
+        // The read after 2 s is not announced to other nodes, so the next reader has to ask them.
         foreach (var (pause, node) in new[] { (2, 1), (9.5, 2), (9.5, 0), (9.5, 1), (9.5, 2), (9.5, 0), (9.5, 1) })
         {
             await _world.DelayAsync(pause);
@@ -181,7 +181,7 @@ public sealed class CacheTests : IDisposable
             await caches[0].SetAsync(key, 1);
         _world.Nodes.Cut(_nodes[..2], _nodes[2..]);
         await _world.Nodes.WithinAsync(caches[0].RemoveAsync("removed"), 1.5);
-        await _world.Nodes.WithinAsync(caches[0].SetAsync("both", 2), 0.1); // it has waited once
+        await _world.Nodes.WithinAsync(caches[0].SetAsync("both", 2), 0.1); // only the first write waits for the unreachable node
         await _world.Nodes.WithinAsync(caches[2].SetAsync("both", 3), 1.5);
         await _world.DelayAsync(seconds);
         _world.Nodes.Transports.Links.Heal();
@@ -395,7 +395,7 @@ public sealed class CacheTests : IDisposable
         Assert.Equal("MaxBytes", Assert.Throws<MosaikConfigurationException>(() => collections.Cache<int, int>("c", new() { MaxBytes = 1 })).Property);
         Assert.Equal("TKey", Assert.Throws<MosaikConfigurationException>(() => collections.Cache<double, int>("c")).Property);
         await using var cache = collections.Cache<string, string>("c", new() { MaxBytes = 4096 });
-        Assert.Throws<ArgumentNullException>("key", () => cache.Set(null!, "")); // the mistake
+        Assert.Throws<ArgumentNullException>("key", () => cache.Set(null!, "")); // deliberately invalid
         Assert.Throws<ArgumentOutOfRangeException>("lifetime", () => cache.Set("k", "", TimeSpan.Zero));
         var error = Assert.Throws<CollectionEncodingException<string>>(() => cache.Set("k", new string('x', 1024)));
         Assert.Contains("MaxBytes", error.Message, StringComparison.Ordinal);

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Caching;
 
-/// <summary>Cores of a cache whose messages travel as bytes, and are lost, delayed or repeated as a test says.</summary>
+/// <summary>A simulated network of cache cores. Messages are serialized, and tests control their loss, delay and duplication.</summary>
 internal sealed class CoreNet(CacheSettings settings)
 {
     public static readonly Expiry Forever = new(CacheSettings.Forever);
@@ -22,22 +22,27 @@ internal sealed class CoreNet(CacheSettings settings)
 
     public TimeSpan Now { get; private set; }
 
-    /// <summary>The running core of each place.</summary>
+    /// <summary>The running core in each slot.</summary>
     public SortedDictionary<int, CacheCore> Cores { get; } = [];
 
-    /// <summary>After how many milliseconds each copy of a message from one place to another arrives.</summary>
+    /// <summary>
+    /// Given the source and destination slots, returns the delay of each copy of a message in milliseconds. An empty array drops it.
+    /// </summary>
     public Func<int, int, int[]> Delays { get; set; } = static (_, _) => [1];
 
-    /// <summary>The places whose cores neither send nor read the extension of a message, and receive the messages for all recipients.</summary>
+    /// <summary>
+    /// The slots that emulate the first releases: they neither send nor read message extensions, and receive the messages for all
+    /// recipients.
+    /// </summary>
     public HashSet<int> Legacy { get; } = [];
 
-    /// <summary>Told of each message that a core has taken.</summary>
+    /// <summary>Called after a core has received a message.</summary>
     public Action<CacheCore, CacheMessage>? Received { get; set; }
 
-    /// <summary>Called after everything that a core has done.</summary>
+    /// <summary>Called after each step of a core.</summary>
     public Action<CacheCore>? Stepped { get; set; }
 
-    /// <summary>Values that were given up, on all cores.</summary>
+    /// <summary>The number of entries that all cores have invalidated.</summary>
     public int Forgotten { get; private set; }
 
     public CacheCore this[int place] => Cores[place];
@@ -50,7 +55,7 @@ internal sealed class CoreNet(CacheSettings settings)
 
     public static long? ValueOf(CacheEntry? entry) => entry?.Value is { } bytes ? ValueForm<long>.Instance.Decode(bytes) : null;
 
-    /// <summary>Starts a core, in place of the one that is there.</summary>
+    /// <summary>Starts a core in a slot, replacing any previous one.</summary>
     public CacheCore Start(int place, TimeSpan skew = default)
     {
         var core = Cores[place] = new CacheCore(++_writers * 0x9E3779B97F4A7C15, settings, Epoch + skew.Ticks);
@@ -68,7 +73,7 @@ internal sealed class CoreNet(CacheSettings settings)
         });
     }
 
-    /// <summary>Starts cores, and lets them meet.</summary>
+    /// <summary>Starts cores, and runs until they have discovered each other.</summary>
     public CoreNet With(int count)
     {
         for (var place = 0; place < count; place++)
@@ -83,7 +88,7 @@ internal sealed class CoreNet(CacheSettings settings)
         Flush(place);
     }
 
-    /// <summary>What a core has, without asking or counting.</summary>
+    /// <summary>Reads a core's local value, without a lookup and without recording the read.</summary>
     public long? Peek(int place, int key) => this[place].Table.Find(Key(key)) is { } entry && entry.IsLiveAt(Now) ? ValueOf(entry) : null;
 
     public Lookup Ask(int place, int key, bool makes = false)
@@ -108,7 +113,7 @@ internal sealed class CoreNet(CacheSettings settings)
         Now = end;
     }
 
-    /// <summary>Sends what a core has to say.</summary>
+    /// <summary>Sends a core's pending messages.</summary>
     public void Flush(int from)
     {
         Stepped?.Invoke(this[from]);

@@ -2,7 +2,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>Numbers in a collection, whatever its kind: what holds for all of them is tested once.</summary>
+/// <summary>Wraps any kind of collection as a bag of integers, so that common behavior needs only one test.</summary>
 internal sealed class Bag : IAsyncDisposable
 {
     public static readonly string[] Kinds = ["Map", "Set", "Vec", "PriorityQueue"];
@@ -13,7 +13,7 @@ internal sealed class Bag : IAsyncDisposable
 
     public required Func<IEnumerable<ulong>> Content { get; init; }
 
-    public Func<ulong, ValueTask<Revision>> Add { get; private init; } = null!; // of writers
+    public Func<ulong, ValueTask<Revision>> Add { get; private init; } = null!; // set only for writers
 
     public Func<IEnumerable<ulong>, ValueTask<Revision>> AddMany { get; private init; } = null!;
 

@@ -12,12 +12,12 @@ internal sealed class CollectionWorld(ulong seed = 1) : IDisposable
 
     private readonly GroupWorld _world = new(seed);
 
-    /// <summary>The nodes below.</summary>
+    /// <summary>The underlying simulation.</summary>
     public GroupWorld Nodes => _world;
 
     public void Run(Func<Task> scenario) => _world.Run(scenario);
 
-    /// <summary>Nodes that know each other.</summary>
+    /// <summary>Starts nodes that have discovered each other.</summary>
     public async Task<Network[]> StartAsync(int count)
     {
         var nodes = await _world.StartManyAsync(count);
@@ -25,10 +25,10 @@ internal sealed class CollectionWorld(ulong seed = 1) : IDisposable
         return nodes;
     }
 
-    /// <summary>One more node, which knows the others.</summary>
+    /// <summary>Starts one more node, and introduces it to the others.</summary>
     public Task<Network> JoinAsync(params Network[] others) => JoinAsync(null, others);
 
-    /// <summary>The same with a log.</summary>
+    /// <summary>Starts one more node with a logger, and introduces it to the others.</summary>
     public async Task<Network> JoinAsync(ILoggerFactory? log, params Network[] others)
     {
         var node = await _world.StartAsync(log: log);
@@ -36,21 +36,23 @@ internal sealed class CollectionWorld(ulong seed = 1) : IDisposable
         return node;
     }
 
-    /// <summary>All collections become online.</summary>
+    /// <summary>Waits until all collections are online.</summary>
     public async Task OnlineAsync(params CollectionReader[] collections)
     {
         foreach (var collection in collections)
             await _world.WithinAsync(collection.When.Online().WaitAsync(), Patience);
     }
 
-    /// <summary>All collections contain a write.</summary>
+    /// <summary>Waits until all collections have reached a revision.</summary>
     public async Task ReachAsync(Revision revision, params CollectionReader[] collections)
     {
         foreach (var collection in collections)
             await _world.WithinAsync(collection.When.Reaches(revision).WaitAsync(), Patience);
     }
 
-    /// <summary>Puts each node into the part with a number, and waits until the parts have settled.</summary>
+    /// <summary>
+    /// Partitions the network so that each node is on the side given in <paramref name="parts"/>, and waits until the sides have settled.
+    /// </summary>
     public Task DivideAsync(IReadOnlyList<Network> nodes, params int[] parts)
     {
         _world.Transports.Links.Heal();

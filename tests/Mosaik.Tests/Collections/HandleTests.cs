@@ -8,7 +8,7 @@ using Mosaik.Tests.Groups;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>Opening, closing, waiting, watching, and what goes wrong.</summary>
+/// <summary>Opening, closing, waiting for and watching collection handles, and their errors.</summary>
 public sealed class HandleTests : IDisposable
 {
     private readonly CollectionWorld _world = new();
@@ -34,7 +34,7 @@ public sealed class HandleTests : IDisposable
         Assert.Equal(2, reader.Count);
         await reader.DisposeAsync();
         await writer.SetAsync("c", 3);
-        Assert.Equal(3, reader.Count); // what is closed can be read
+        Assert.Equal(3, reader.Count); // a closed handle is still readable
     });
 
     [Fact]
@@ -143,7 +143,7 @@ public sealed class HandleTests : IDisposable
         await _world.OnlineAsync(maps);
         foreach (var map in maps)
         {
-            // No constructor has seen it.
+            // The default value bypasses the constructor's validation.
             var error = Assert.Throws<CollectionEncodingException<KeyValuePair<string, Port>>>(() => { _ = map.SetAsync("web", default); });
             Assert.Contains("Ports are positive", error.Message, StringComparison.Ordinal);
             await _world.ReachAsync(await map.SetAsync("web", new Port(80)), maps);
@@ -225,7 +225,7 @@ public sealed class HandleTests : IDisposable
         await _world.OnlineAsync(map);
         await using var updates = map.WatchAsync().GetAsyncEnumerator();
         Assert.True(await updates.MoveNextAsync());
-        var next = updates.MoveNextAsync().AsTask(); // the founding of the group is no write
+        var next = updates.MoveNextAsync().AsTask(); // the bootstrap entry is not a change
         await map.RemoveAsync("a");
         await map.CompareExchangeAsync("a", 1, 2);
         await using var late = (await _world.JoinAsync(nodes)).Collections.MapReader<string, int>("m", options);

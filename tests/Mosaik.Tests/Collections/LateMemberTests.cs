@@ -3,7 +3,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>A member that comes late gets a state that takes many requests.</summary>
+/// <summary>A joining member fetches a snapshot that needs many requests.</summary>
 public sealed class LateMemberTests : IDisposable
 {
     private readonly CollectionWorld _world = new();
@@ -51,7 +51,7 @@ public sealed class LateMemberTests : IDisposable
         await using var late = node.Collections.VecReader<string>("v");
         await _world.OnlineAsync(late);
         Assert.Equal(writer, late);
-        Assert.InRange(_world.Nodes.Transports.SentBytes - sent, 0, sources * items * length * 3L / 2); // each has a way of its own
+        Assert.InRange(_world.Nodes.Transports.SentBytes - sent, 0, sources * items * length * 3L / 2); // each source has its own link
     });
 
     [Fact]

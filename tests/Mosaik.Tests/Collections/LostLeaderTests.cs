@@ -8,7 +8,7 @@ using Mosaik.Tests.Groups;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>Writes that wait for a leader, and are repeated where that cannot be seen.</summary>
+/// <summary>Writes wait for a leader, and are retried only if they cannot be applied twice.</summary>
 public sealed class LostLeaderTests : IDisposable
 {
     private readonly CollectionWorld _world = new();
@@ -78,7 +78,7 @@ public sealed class LostLeaderTests : IDisposable
         await _world.ReachAsync(maps[2].Revision, maps[1]);
         Assert.Equal((200, 200), (maps[1][1], maps[1][2]));
 
-        // A leader of a majority begins with an entry of its own.
+        // Under Majority, a new leader first appends an entry of its own.
         var all = revisions.SelectMany(static r => r).ToArray();
         Assert.Equal(isMajority ? 400UL : 399UL, all.Max().Value - all.Min().Value);
     });
@@ -97,7 +97,7 @@ public sealed class LostLeaderTests : IDisposable
         Assert.False(write.IsCompleted);
         _world.Nodes.Transports.Links.Heal();
         await write;
-        await _world.DelayAsync(1); // an answer that was held up may end the write before the old leader hears of the new one
+        await _world.DelayAsync(1); // a delayed response may complete the write before the old leader learns of the new one
         await _world.ReachAsync(await lists[0].PushBackAsync(8), lists);
         Assert.All(lists, static list => Assert.Equal([7, 8], list));
     });
@@ -134,7 +134,7 @@ public sealed class LostLeaderTests : IDisposable
         Assert.Equal([null, null, false, false, null], found);
     }
 
-    // Sent again it would come back after what another member has written since.
+    // A retry could apply the write again, after another member's later write.
     [Fact]
     public void What_may_have_been_carried_out_is_not_repeated() => _world.Run(async () =>
     {
@@ -168,7 +168,7 @@ public sealed class LostLeaderTests : IDisposable
         Assert.Equal([8], lists[1]);
     });
 
-    // Beside plain members a follower fetches the state of each new leader, and a state does not say what is in it.
+    // With Rust-compatible members, a follower fetches a snapshot from each new leader, which does not show which writes it includes.
     [Fact]
     public void Among_plain_members_the_next_leader_repeats_and_the_others_do_not_guess() => _world.Run(async () =>
     {

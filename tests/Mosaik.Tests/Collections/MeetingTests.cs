@@ -2,7 +2,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>Two members that did not know each other, and have each begun the collection with as many writes as the other.</summary>
+/// <summary>Two members bootstrap a collection separately, make the same number of writes, and then connect.</summary>
 public sealed class MeetingTests
 {
     [Theory]

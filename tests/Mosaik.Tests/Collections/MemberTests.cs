@@ -4,7 +4,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>Members that come, go and vanish.</summary>
+/// <summary>Members join, leave and crash.</summary>
 public sealed class MemberTests : IDisposable
 {
     private static readonly CollectionDefinition<Map<ulong, ulong>, MapReader<ulong, ulong>> Numbers =
@@ -57,7 +57,7 @@ public sealed class MemberTests : IDisposable
         await using var view = node.Collections.MapReader<string, string>("m");
         await using var visitor = node.Collections.Map<string, string>("m", visiting);
         await _world.DelayAsync(60);
-        Assert.False(visitor.When.Online().IsMet); // neither of them begins a collection
+        Assert.False(visitor.When.Online().IsMet); // neither handle bootstraps the collection
         await using var reluctant = node.Collections.Map<string, string>("m", new() { Preference = LeadershipPreference.Reluctant() });
         await _world.OnlineAsync(visitor);
         await reluctant.SetAsync("a", new string('x', 100));
@@ -93,7 +93,7 @@ public sealed class MemberTests : IDisposable
         await Task.WhenAll(writes);
         Assert.Equal(200, visitor.Count);
 
-        // One after the other is replaced, and what is left are the last two.
+        // Two voters crash in turn. The remaining two have a quorum only if the former reader votes.
         foreach (var gone in nodes[..2])
         {
             gone.Abort();
@@ -121,7 +121,7 @@ public sealed class MemberTests : IDisposable
         for (var i = 0UL; i < 10; i++)
             await _world.ReachAsync(await maps[0].SetAsync(i, i), maps[1]);
 
-        // What it lacks can only be committed with its help.
+        // The lagging member is now needed for the quorum.
         nodes[0].Abort();
         _world.Nodes.Transports.Links.Heal();
         await _world.OnlineAsync(maps[1], maps[2]);

@@ -3,7 +3,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>What one part of a divided network alone has changed is there afterwards; what both have changed keeps the larger part's value.</summary>
+/// <summary>After a network partition heals, changes made on only one side are kept. In a conflict, the larger side wins.</summary>
 public sealed class MergeTests
 {
     [Theory]
@@ -267,7 +267,7 @@ public sealed class MergeTests
         using var world = new CollectionWorld();
         world.Run(async () =>
         {
-            // Members 0 and 1 are a part, and fall apart. Each merges into another part, and these meet.
+            // Members 0 and 1 form one side, and are then separated. Each merges into a different side, and finally those sides reconnect.
             var nodes = await world.StartAsync(7);
             var maps = nodes.Select(n => n.Collections.Map<string, int>("m")).ToArray();
             await world.OnlineAsync(maps);
@@ -350,7 +350,9 @@ public sealed class MergeTests
         });
     }
 
-    /// <summary>One of three members is cut off; the scenario gets it, one of the others, and what heals the network.</summary>
+    /// <summary>
+    /// Isolates one of three members. The scenario receives that member, one of the others, and a function that heals the partition.
+    /// </summary>
     private static void Split<T>(Func<Network, T> open, int cut, Func<T, Task> before, Func<T, T, Func<Task>, Task> scenario)
         where T : CollectionReader
     {

@@ -8,7 +8,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>What people do wrong is answered by what they can do.</summary>
+/// <summary>Common usage mistakes produce errors or warnings that explain the fix.</summary>
 public sealed class MistakeTests : IDisposable
 {
     private readonly CollectionWorld _world = new();
@@ -45,7 +45,7 @@ public sealed class MistakeTests : IDisposable
     {
         var node = await _world.JoinAsync();
         var ofStreams = Assert.Throws<NotSupportedException>(() => node.Streams.Produce<Unsendable>()).Message;
-        var reason = ofStreams[..ofStreams.IndexOf(" For a stream, set", StringComparison.Ordinal)]; // a cure that collections do not have
+        var reason = ofStreams[..ofStreams.IndexOf(" For a stream, set", StringComparison.Ordinal)]; // this advice does not apply to collections
         Assert.Contains(nameof(Unsendable.Callback), reason, StringComparison.Ordinal);
         var collections = node.Collections;
         Func<object>[] kinds =
@@ -56,9 +56,9 @@ public sealed class MistakeTests : IDisposable
             () => collections.PriorityQueue<int, string, Unsendable>("a"), () => collections.PriorityQueue<int, Unsendable, string>("a"),
             () => collections.PriorityQueue<Unsendable, string, string>("a"), () => collections.MapReader<string, Unsendable>("a"),
         ];
-        foreach (var open in kinds.Concat(kinds)) // an initializer that has failed would say something else the second time
+        foreach (var open in kinds.Concat(kinds)) // twice, because a failed type initializer would change the second message
             Assert.Equal(reason, Assert.Throws<NotSupportedException>(open).Message);
-        await using var map = collections.Map<string, string>("a"); // nothing is left of them
+        await using var map = collections.Map<string, string>("a"); // the failed attempts left no state behind
     });
 
     [Fact]

@@ -3,7 +3,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>A newcomer that has begun alone meets a large collection, over QUIC and in real time.</summary>
+/// <summary>A node that has bootstrapped alone joins a large collection, over QUIC and in real time.</summary>
 public sealed class NewcomerUdpTests
 {
     private const int Portion = 50_000;
@@ -22,7 +22,7 @@ public sealed class NewcomerUdpTests
         foreach (var keys in Enumerable.Range(0, count).Chunk(Portion))
             await maps[1].When.Reaches(await maps[0].SetManyAsync(keys.Select(k => KeyValuePair.Create(k, k))));
 
-        // Members count for a part when they have known each other for 10 s; the newcomer waits another 5 s.
+        // Members count toward the size of their side after 10 s of knowing each other. The new node's bootstrap adds 5 s to this delay.
         await Task.Delay(TimeSpan.FromSeconds(6));
         var newcomer = await nodes.StartAsync();
         maps.Add(newcomer.Collections.Map<int, int>("prices"));

@@ -2,7 +2,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>What a caller is told about its own write, whatever the others have written before it reads.</summary>
+/// <summary>A conditional write reports its own outcome, regardless of concurrent writes.</summary>
 public sealed class OutcomeTests : IDisposable
 {
     private readonly CollectionWorld _world = new();
@@ -17,7 +17,7 @@ public sealed class OutcomeTests : IDisposable
         Assert.True(await first.TryCompareExchangeAsync("visits", default, 5));
         await _world.ReachAsync(first.Revision, second);
 
-        // Both read 6 afterwards, and only one of them has counted.
+        // Both read 6 afterwards, but only one of them has incremented the counter.
         var answers = await Task.WhenAll(
             first.TryCompareExchangeAsync("visits", 5, 6).AsTask(), second.TryCompareExchangeAsync("visits", 5, 6).AsTask());
         Assert.Single(answers, isDone => isDone);

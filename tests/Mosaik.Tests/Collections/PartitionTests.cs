@@ -3,7 +3,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>Random writes of several writers while the network is cut and healed: in the end all members are equal.</summary>
+/// <summary>All members converge after random concurrent writes during repeated network partitions.</summary>
 public sealed class PartitionTests
 {
     [Theory]
@@ -71,7 +71,7 @@ public sealed class PartitionTests
             await world.DelayAsync(60);
             Assert.True(next.IsCompleted && updated.IsMet);
             Assert.Equal(("lost, too", "kept"), (updates.Current.Old.Value, updates.Current.Value.Value));
-            Assert.Equal(revision, updates.Current.Revision); // the fetched state has the request for it behind the other write
+            Assert.Equal(revision, updates.Current.Revision); // the fetched snapshot has one write followed by the snapshot request
         });
     }
 
@@ -140,7 +140,7 @@ public sealed class PartitionTests
         }
         catch (CollectionOfflineException)
         {
-            // Cut off: the writer decides whether to write again.
+            // Writes may fail during a partition, and this test does not retry them.
         }
     }
 }

@@ -5,7 +5,7 @@ using PolyType;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>The comparer of a priority is used, refused with a reason, or named in the log: never ignored in silence.</summary>
+/// <summary>The comparer of a priority type is used, rejected with a reason, or reported in the log. It is never silently ignored.</summary>
 public sealed partial class PriorityOrderTests
 {
     private static readonly CollectionOptions ByComparer = new() { PriorityOrder = PriorityOrder.ByComparer };

@@ -2,7 +2,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>What holds for maps, sets, sequences and queues alike: several writers, several readers, late ones.</summary>
+/// <summary>Replication behavior that maps, sets, lists and queues share, with several writers, readers and joining members.</summary>
 public sealed class ReplicationTests : IDisposable
 {
     private readonly CollectionWorld _world = new();

@@ -3,8 +3,8 @@ using Mosaik.Collections;
 namespace Mosaik.Tests.Collections;
 
 /// <summary>
-/// A Rust member leads when the network is divided, so no versions tell which of two values is the later one, and no leader may say where the
-/// histories part.
+/// Merges after a partition that starts under a Rust leader. There are no versions to order two values, and the leader may not report the
+/// fork point.
 /// </summary>
 public sealed class RustLedMergeTests
 {
@@ -36,7 +36,7 @@ public sealed class RustLedMergeTests
         Assert.All(maps, map => Assert.Equal(["other"], map.Keys));
     });
 
-    // The seed decides whose term is greater, and so which history goes on.
+    // The seed decides which side has the higher term, and therefore wins.
     [Theory]
     [InlineData(1), InlineData(2), InlineData(3), InlineData(4), InlineData(5), InlineData(6)]
     public void A_value_of_a_late_member_does_not_outlive_the_one_that_its_part_has_written_over_it(ulong seed) => Run(seed, async (maps, divide) =>
@@ -62,7 +62,7 @@ public sealed class RustLedMergeTests
         Assert.All(maps, map => Assert.Equal("job=1 other=1", Text(map)));
     });
 
-    // With these seeds it is elected before its follower has met the other part.
+    // With these seeds, the Rust member is elected before its follower has reconnected to the other side.
     [Theory]
     [InlineData(15), InlineData(29), InlineData(33)]
     public void Its_follower_merges_when_it_leads_again_with_the_state_of_the_other_part(ulong seed) => Run(seed, async (maps, divide) =>
@@ -77,7 +77,7 @@ public sealed class RustLedMergeTests
 
     private static string Text(Map<string, int> map) => string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order());
 
-    /// <summary>The scenario begins when one member is cut off, and has written.</summary>
+    /// <summary>Runs a scenario after one member has been isolated and has written.</summary>
     private static void Run(ulong seed, Func<Map<string, int>[], Divide, Task> scenario, bool isOtherPlain = false, int members = 4)
     {
         using var world = new CollectionWorld(seed);

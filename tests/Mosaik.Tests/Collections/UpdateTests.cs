@@ -2,7 +2,7 @@ using Mosaik.Collections;
 
 namespace Mosaik.Tests.Collections;
 
-/// <summary>Writes to a map that depend on what is there.</summary>
+/// <summary>Read-modify-write operations on a map.</summary>
 public sealed class UpdateTests : IDisposable
 {
     private readonly CollectionWorld _world = new();
@@ -99,7 +99,7 @@ public sealed class UpdateTests : IDisposable
 
         Assert.Equal(4998, await maps[0].RemoveManyAsync(old));
         Assert.Equal([KeyValuePair.Create("7", -1)], maps[0]);
-        Assert.Equal(maps[0].Revision, await maps[0].RemoveManyAsync([])); // as before: of keys
+        Assert.Equal(maps[0].Revision, await maps[0].RemoveManyAsync([])); // an empty literal still selects the overload for keys
     });
 
     private async Task<Map<string, T>[]> OpenAsync<T>(int count, bool hasRustMembers = false)

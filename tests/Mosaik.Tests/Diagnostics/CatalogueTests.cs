@@ -13,7 +13,7 @@ using Mosaik.Tests.Groups;
 
 namespace Mosaik.Tests.Diagnostics;
 
-/// <summary>The table of metrics in the manual is what a node records: no name more, none less, with kind, unit and labels.</summary>
+/// <summary>The metrics table in the manual lists exactly the metrics that a node records, with their kinds, units and labels.</summary>
 public sealed class CatalogueTests : IDisposable
 {
     private readonly CollectionWorld _world = new(seed: 78);
@@ -66,7 +66,7 @@ public sealed class CatalogueTests : IDisposable
         await _world.Nodes.DelayAsync(2);
 
         var listed = MetricTable.Read();
-        Assert.True(listed.Remove("mosaik.signalr.unconfirmed")); // another package records it, which HubTroubleTests checks
+        Assert.True(listed.Remove("mosaik.signalr.unconfirmed")); // another package records it, which HubFailureTests checks
         Assert.Equal(made.Select(static m => $"{m.Key}: {m.Value}"), listed.Select(static m => $"{m.Key}: {m.Value.Kind}"));
         Assert.True(labels.Count > 25, $"only {labels.Count} were recorded");
         Assert.Equal(
@@ -108,7 +108,7 @@ public sealed class CatalogueTests : IDisposable
             Assert.NotEmpty(names);
             Assert.All(names, name => Assert.Contains(name, listed));
 
-            // What the legend shows has to be a label: one that every collector adds, or one of the metric's own.
+            // A legend may use only the metric's labels and "instance", which every collector adds.
             var labels = names.SelectMany(name => listed[name].Labels.Split(", ")).Append("instance").ToArray();
             Assert.All(Regex.Matches(legend, "{{([a-z]+)}}").Select(static m => m.Groups[1].Value), label => Assert.Contains(label, labels));
             Assert.All(
@@ -139,7 +139,9 @@ public sealed class CatalogueTests : IDisposable
         return instrument.Unit is null ? kind : $"{kind} ({instrument.Unit})";
     }
 
-    /// <summary>The manual says once that what has a group or a stream has its name too.</summary>
+    /// <summary>
+    /// Omits the common labels. The manual states only once that every metric with a group or stream label also has a name label.
+    /// </summary>
     private static string LabelsOf(ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
         var keys = tags.ToArray().Select(static t => t.Key).ToArray();
@@ -148,7 +150,7 @@ public sealed class CatalogueTests : IDisposable
     }
 }
 
-/// <summary>A meter of a test's own.</summary>
+/// <summary>A meter factory that isolates one test's instruments.</summary>
 internal sealed class OneMeter : IMeterFactory
 {
     public Meter Meter { get; } = new("Mosaik");
@@ -161,7 +163,7 @@ internal sealed class OneMeter : IMeterFactory
 /// <summary>The table of metrics in <c>docs/observe.md</c>.</summary>
 internal static class MetricTable
 {
-    /// <summary>By name.</summary>
+    /// <summary>Returns the rows by metric name.</summary>
     public static SortedDictionary<string, (string Kind, string Labels)> Read()
     {
         var table = new SortedDictionary<string, (string, string)>(StringComparer.Ordinal);

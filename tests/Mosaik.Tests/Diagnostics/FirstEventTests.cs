@@ -6,7 +6,7 @@ using Mosaik.Tests.Collections;
 
 namespace Mosaik.Tests.Diagnostics;
 
-/// <summary>An alert on the growth of a counter misses the first event unless the series, with all its labels, was there as 0.</summary>
+/// <summary>An alert on a counter's increase misses the first event unless the series, with all its labels, was first reported as 0.</summary>
 public sealed class FirstEventTests : IDisposable
 {
     private readonly CollectionWorld _world = new(seed: 79);

@@ -43,7 +43,7 @@ public sealed partial class PrometheusTests
     [Fact]
     public async Task Every_counter_is_there_before_its_first_event()
     {
-        using var meters = new OneMeter(); // of its own: nodes of other tests have instruments that this one lacks
+        using var meters = new OneMeter(); // a separate meter, because nodes of other tests have instruments that this node lacks
         await using var node = await Network.StartAsync(
             "prometheus-9", new NetworkOptions { BindAddresses = [AnyPort], PrometheusEndpoint = AnyPort, MeterFactory = meters }, Cancel);
         await using var producer = node.Streams.Produce<int>("out");
@@ -105,7 +105,7 @@ public sealed partial class PrometheusTests
         await silent.ConnectAsync(responder.LocalEndPoint, Cancel);
         Assert.Equal("here", await client.GetStringAsync($"http://{responder.LocalEndPoint}/", Cancel));
         Assert.Equal(0, await silent.GetStream().ReadAsync(new byte[1], Cancel));
-        Assert.Single(staying, static caller => caller.Client.Poll(0, SelectMode.SelectRead)); // it went for the silent one, and that for the request
+        Assert.Single(staying, static caller => caller.Client.Poll(0, SelectMode.SelectRead)); // the silent connection evicted one caller, and the request then evicted the silent connection
         Array.ForEach(staying, static caller => caller.Dispose());
     }
 
@@ -203,7 +203,7 @@ public sealed partial class PrometheusTests
     [GeneratedRegex("""^(# (HELP|TYPE) mosaik_[a-z_]+ .+|mosaik_[a-z_]+\{([a-z]+="[^"]*",?)+\} -?[0-9.E+-]+)$""")]
     private static partial Regex Line();
 
-    /// <summary>A node that has something to tell.</summary>
+    /// <summary>Starts a node with a producer, so that it has metrics.</summary>
     private static async Task<Network> StartAsync(string name, IPEndPoint metrics)
     {
         var node = await Network.StartAsync(

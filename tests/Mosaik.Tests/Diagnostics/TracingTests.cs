@@ -7,7 +7,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Diagnostics;
 
-/// <summary>Spans of what callers ask for, and of what members do with it.</summary>
+/// <summary>The spans of calls, and of their execution on the members.</summary>
 public sealed class TracingTests : IDisposable
 {
     private static readonly ActivitySource Callers = new("Mosaik.Tests.Callers");
@@ -23,7 +23,7 @@ public sealed class TracingTests : IDisposable
         {
             ShouldListenTo = static source => source.Name is "Mosaik" or "Mosaik.Tests.Callers",
 
-            // Calls of other tests are not recorded: their nodes would tell each other.
+            // Calls of other tests are not recorded, because their nodes would then exchange trace contexts.
             Sample = static (ref span) => span.Source.Name == Callers.Name || span.Parent.TraceFlags.HasFlag(ActivityTraceFlags.Recorded)
                 ? ActivitySamplingResult.AllDataAndRecorded
                 : ActivitySamplingResult.AllData,
@@ -70,12 +70,14 @@ public sealed class TracingTests : IDisposable
             nodes.Select(n => (n.Local.Id.ToString("S", null), n == nodes[0])).Order(),
             Applied(index).Select(s => ((string)s.GetTagItem("mosaik.node")!, (bool)s.GetTagItem("mosaik.leader")!)).Order()); // both are always there
 
-        // And nothing of it a second time.
+        // No span is emitted twice.
         await _world.DelayAsync(30);
         Assert.Equal(3, Applied(index).Length);
     });
 
-    /// <summary>As in a loop that a web request has started. Otherwise each span would be below the one before, and keep it alive.</summary>
+    /// <summary>
+    /// This happens in a loop that a web request has started. Otherwise each span would be a child of the previous one, and keep it alive.
+    /// </summary>
     [Fact]
     public void A_caller_whose_span_has_ended_keeps_it_as_the_current_one()
     {
@@ -110,7 +112,7 @@ public sealed class TracingTests : IDisposable
     [Fact]
     public void What_a_member_applies_for_somebody_unknown_is_a_trace_of_its_own() => _world.Run(async () =>
     {
-        // One does not tell, as nodes of old versions.
+        // One node does not share trace contexts, like nodes of older versions.
         var silent = await _world.Discovery.StartAsync(configure: o => o with { Groups = o.Groups with { SharesTraces = false } });
         Network[] nodes = [silent, .. await _world.StartManyAsync(2)];
         var groups = nodes.Select(n => GroupWorld.Join(n)).ToArray();

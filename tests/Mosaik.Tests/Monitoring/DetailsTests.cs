@@ -12,7 +12,7 @@ using Mosaik.Tests.Networking;
 
 namespace Mosaik.Tests.Monitoring;
 
-/// <summary>Names, details and events: what nodes keep and tell of them, and what they keep to themselves.</summary>
+/// <summary>The names, details and events in status reports: what nodes record, report and withhold.</summary>
 public sealed class DetailsTests
 {
     private static readonly PeerId Peer = SecretKey.FromText("told").PeerId, Other = SecretKey.FromText("other").PeerId;
@@ -122,7 +122,7 @@ public sealed class DetailsTests
         foreach (var kind in new[] { NodeEventKind.Back, NodeEventKind.Direct, NodeEventKind.Silent, NodeEventKind.Silent, NodeEventKind.Back, NodeEventKind.Relayed, NodeEventKind.Relayed, NodeEventKind.Direct })
             chronicle.Add(new NodeEvent(kind, Peer));
         chronicle.Add(new NodeEvent(NodeEventKind.Joined, Other));
-        chronicle.Add(new NodeEvent(NodeEventKind.Left, Other) { At = Second }); // a visitor
+        chronicle.Add(new NodeEvent(NodeEventKind.Left, Other) { At = Second }); // a short-lived peer
         NodeEventKind[] news = [NodeEventKind.Silent, NodeEventKind.Back, NodeEventKind.Relayed, NodeEventKind.Direct];
         Assert.Equal([.. news, NodeEventKind.Left], chronicle.After(0).Select(static item => item.Kind));
         Assert.True(NodeEventLog.IsTransientDeparture(Assert.Single(chronicle.After(4))));
@@ -176,7 +176,7 @@ public sealed class DetailsTests
         Assert.Null(samples.RateOf(Committed));
         samples.Add(At(seconds: 12, committed: 150), 6 * Second);
         Assert.Equal(25, samples.RateOf(Committed));
-        samples.Add(At(seconds: 13, committed: 90), 7 * Second); // taken back, or counted anew
+        samples.Add(At(seconds: 13, committed: 90), 7 * Second); // a rollback or a counter reset
         Assert.Null(samples.RateOf(Committed));
 
         static double? Committed(Sample sample) => sample.Status.Groups[0].Committed.Value;
@@ -189,7 +189,7 @@ public sealed class DetailsTests
         member.Add(At(1, committed: 100), 10 * Second);
         Assert.Null(GroupViewBuilder.LagOf(member, leader, "g"));
         leader.Add(At(1, committed: 105), 9 * Second);
-        leader.Add(At(2, committed: 900), 11 * Second); // later: the member may have that too by now
+        leader.Add(At(2, committed: 900), 11 * Second); // ignored, because it is newer than the member's sample
         Assert.Equal(5ul, GroupViewBuilder.LagOf(member, leader, "g"));
         member.Add(At(2, committed: 950), 12 * Second);
         Assert.Equal(0ul, GroupViewBuilder.LagOf(member, leader, "g"));

@@ -8,7 +8,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Monitoring;
 
-/// <summary>Operator drills as pictures: three replicas, web-1 to web-3, and one fault each. Every fault is one problem with its cause and its fix.</summary>
+/// <summary>
+/// Operator drills on prepared overviews: three replicas, web-1 to web-3, and one fault per test. Each fault must be reported as one
+/// problem, with its cause and its fix.
+/// </summary>
 public sealed class DrillTests
 {
     private const string Healthy = "The network is healthy.", Weak = "stock still accepts writes with 2 of 3 voters, but cannot lose another one.";

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Monitoring;
 
-/// <summary>The answer of a node as bytes: what is written is read, and what nobody should write does no harm.</summary>
+/// <summary>Status reports round-trip, and malformed reports are handled safely.</summary>
 public sealed class FiguresCodecTests
 {
     private static readonly PeerId Peer = SecretKey.FromText("watched").PeerId;

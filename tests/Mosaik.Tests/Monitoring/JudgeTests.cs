@@ -8,7 +8,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Monitoring;
 
-/// <summary>The judgement, picture by picture. Nodes are letters; a, b and c are in ams and vote in carts, d, e and f are in fra.</summary>
+/// <summary>
+/// The health analysis of prepared overviews. Nodes a, b and c have the tag ams and are the voters of the group carts. Nodes d, e and f
+/// have the tag fra.
+/// </summary>
 public sealed class JudgeTests
 {
     private static readonly DateTimeOffset Now = new(2026, 1, 1, 12, 0, 0, TimeSpan.Zero);
@@ -155,7 +158,10 @@ public sealed class JudgeTests
         Consumers = [new ConsumerView(Ids['d'], taken, 1024, 5000, (Now.AddSeconds(-missedAgo - 10), Now.AddSeconds(-missedAgo)))],
     };
 
-    /// <summary>Capitals have ended; of the others requests time out.</summary>
+    /// <summary>
+    /// Marks nodes as unresponsive. An uppercase letter means that the node's port is closed, and a lowercase letter that requests time
+    /// out.
+    /// </summary>
     private static NetworkOverview WithSilent(string silent) => Well with
     {
         Nodes =

@@ -7,7 +7,7 @@ using Mosaik.Tests.Groups;
 
 namespace Mosaik.Tests.Monitoring;
 
-/// <summary>Nodes that ask each other what they do.</summary>
+/// <summary>Nodes request status reports from each other.</summary>
 public sealed class MonitorTests : IDisposable
 {
     private readonly CollectionWorld _world = new(seed: 77);
@@ -74,7 +74,7 @@ public sealed class MonitorTests : IDisposable
         var other = await nodes[2].Monitor.AskAsync(nodes[1].Local.Id);
         Assert.Equal((false, 1, 4), (other.Streams[0].IsProducer, other.Streams[0].Datums, other.Streams[0].Bytes));
 
-        // What consumers got that have left still counts.
+        // The totals still include messages that were sent to consumers that have left.
         await consumer.DisposeAsync();
         await Nodes.UntilAsync(() => producer.Consumers.Count == 0, 5, "the consumer has gone");
         Assert.Equal((0, 2), (nodes[0].Monitor.Here.Streams[0].Connected, nodes[0].Monitor.Here.Streams[0].Datums));

@@ -6,8 +6,11 @@ using Mosaik.Testing;
 
 namespace Mosaik.Tests.Monitoring;
 
-/// <summary>What the page costs on the wire, and that its messages add up.</summary>
-/// <remarks><c>MOSAIK_UI_NODES=200</c> has so many nodes; <c>MOSAIK_UI_FEED=FILE</c> keeps the messages, which <c>eng/scenarios/dashboard</c> shows in a browser.</remarks>
+/// <summary>The dashboard's feed is small, and its patches add up to the full state.</summary>
+/// <remarks>
+/// <c>MOSAIK_UI_NODES=200</c> sets the number of nodes. <c>MOSAIK_UI_FEED=FILE</c> saves the messages, which <c>eng/scenarios/dashboard</c>
+/// shows in a browser.
+/// </remarks>
 public sealed class PageFeedTests
 {
     private static readonly int Nodes = int.Parse(Environment.GetEnvironmentVariable("MOSAIK_UI_NODES") ?? "20", CultureInfo.InvariantCulture);
@@ -65,7 +68,7 @@ public sealed class PageFeedTests
         ? $"{{{string.Join(',', tree.Where(static m => m.Key != "history").OrderBy(static m => m.Key, StringComparer.Ordinal).Select(static m => $"{m.Key}:{Canonical(m.Value)}"))}}}"
         : node?.ToJsonString() ?? "null";
 
-    /// <summary>RFC 7396.</summary>
+    /// <summary>Applies a JSON merge patch (RFC 7396).</summary>
     private static void Merge(JsonObject into, JsonObject patch)
     {
         foreach (var (key, value) in patch)

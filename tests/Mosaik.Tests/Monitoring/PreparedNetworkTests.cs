@@ -6,8 +6,10 @@ using Mosaik.Streams;
 
 namespace Mosaik.Tests.Monitoring;
 
-/// <summary>Whole nodes with one fault each: the first lines name it and its cure within 5 s, and go when it is mended.</summary>
-/// <remarks><c>MOSAIK_WATCH_SEEDS=50</c> runs each with so many seeds.</remarks>
+/// <summary>
+/// Full nodes with one fault per test. The health report must name the fault and its fix within 5 s, and clear once it is fixed.
+/// </summary>
+/// <remarks><c>MOSAIK_WATCH_SEEDS=50</c> runs each test with 50 seeds.</remarks>
 public sealed class PreparedNetworkTests
 {
     private const string Well = "The network is healthy.";
@@ -46,7 +48,7 @@ public sealed class PreparedNetworkTests
         await shop.DelayAsync(20);
         Assert.Single(shop.Picture.Events, static item => item.Text == "orders-2 stopped answering");
 
-        // Who comes later learns name and time from those who were there.
+        // A watcher that starts later learns the name and the time from the remaining nodes.
         var late = await shop.WatchAsync(name: "late");
         Assert.Equal("orders-2 does not answer.", late.Health.Headline);
         Assert.InRange(late.Health.Problems[0].Since ?? default, killedAt.AddSeconds(-20), killedAt.AddSeconds(6));

@@ -45,11 +45,11 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
         return StartAsync(name, configure?.Invoke(options) ?? options);
     }
 
-    /// <summary>With the disk that it had, and the key unless it is to get a new one.</summary>
+    /// <summary>Restarts a node with its disk, and by default with its identity key.</summary>
     public Task<Network> RestartAsync(string name, bool keepsKey = true) =>
         StartAsync(name, keepsKey ? _nodes[name].Options : _nodes[name].Options with { SecretKey = null });
 
-    /// <summary>Three voters of <c>carts</c>, which has an item; the second is in another place.</summary>
+    /// <summary>Starts three voters of the map <c>carts</c>, and writes one item. The second voter has a different location tag.</summary>
     public async Task<Map<string, int>[]> StartOrdersAsync(bool hasDisks = false)
     {
         var maps = new Map<string, int>[3];
@@ -62,14 +62,14 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
     }
 
     /// <summary>Starts a node that watches: an observer as in the CLI, or a member as in an application.</summary>
-    /// <returns>What it sees when it has seen all.</returns>
+    /// <returns>The first settled overview.</returns>
     public async Task<NetworkOverview> WatchAsync(WatchSettings? settings = null, string name = "laptop", bool isObserver = true)
     {
         _watcher = (await StartAsync(name, configure: options => options with { Discovery = new() { IsObserver = isObserver } })).Monitor.Watch(settings ?? new WatchSettings());
         return await _watcher.SettleAsync(TimeSpan.FromSeconds(30), default);
     }
 
-    /// <summary>Waits for a sentence.</summary>
+    /// <summary>Waits until the health headline equals <paramref name="sentence"/>.</summary>
     /// <returns>The worst problem; null = none.</returns>
     public async Task<Problem?> SaysAsync(string sentence, double withinSeconds = 5)
     {
@@ -80,7 +80,7 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
         return Picture.Health.Problems is [var worst, ..] ? worst : null;
     }
 
-    /// <summary>Cuts the ways between some nodes and some others, and no more.</summary>
+    /// <summary>Blocks only the links between two sets of nodes.</summary>
     public void Cut(string[] some, string[] others) => World.Links.Partition(some.Select(HostOf), others.Select(HostOf));
 
     private IPAddress HostOf(string name) => this[name].Local.Endpoint.LocalAddresses[0].Address;

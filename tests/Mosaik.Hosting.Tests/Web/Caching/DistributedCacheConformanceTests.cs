@@ -9,8 +9,8 @@ using Microsoft.Extensions.Time.Testing;
 namespace Mosaik.Hosting.Tests.Web.Caching;
 
 /// <summary>
-/// What programs expect of any <see cref="IDistributedCache"/>. The model is .NET's own one in memory. Facts about time are shown on one
-/// server, whose clock the test turns; the others on three, with each call at the next one.
+/// The contract of <see cref="IDistributedCache"/>, with .NET's in-memory implementation as the model. Expiration tests use one server with
+/// a fake clock. The other tests call three servers in turn.
 /// </summary>
 public sealed class DistributedCacheConformanceTests(DistributedCacheConformanceTests.Servers servers) : IClassFixture<DistributedCacheConformanceTests.Servers>
 {
@@ -54,12 +54,12 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
     public async Task Nulls_and_lifetimes_of_zero_are_refused(string subject)
     {
         var cache = servers.Open(subject);
-        string key = null!; // the mistake
+        string key = null!; // deliberately invalid
         await Assert.ThrowsAsync<ArgumentNullException>(nameof(key), () => cache.GetAsync(key));
         await Assert.ThrowsAsync<ArgumentNullException>(nameof(key), () => cache.SetAsync(key, []));
         await Assert.ThrowsAsync<ArgumentNullException>(nameof(key), () => cache.RefreshAsync(key));
         await Assert.ThrowsAsync<ArgumentNullException>(nameof(key), () => cache.RemoveAsync(key));
-        await Assert.ThrowsAsync<ArgumentNullException>("value", () => cache.SetAsync(_key, null!)); // the mistake
+        await Assert.ThrowsAsync<ArgumentNullException>("value", () => cache.SetAsync(_key, null!)); // deliberately invalid
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => cache.SetAsync(_key, [], new() { SlidingExpiration = TimeSpan.Zero }));
     }
 
@@ -128,7 +128,7 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
         return cache.GetAsync(_key);
     }
 
-    /// <summary>All subjects.</summary>
+    /// <summary>The caches under test: the model, one server, and three servers.</summary>
     public sealed class Servers : IAsyncLifetime, ISystemClock
     {
         private readonly Farm _three = new(static b => b.Services.AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Patience }));

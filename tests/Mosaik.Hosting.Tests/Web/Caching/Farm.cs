@@ -23,10 +23,10 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
     /// <summary>Further settings below <c>Mosaik</c>, as <c>key=value</c>; <c>{dir}</c> is a folder of the replica.</summary>
     public string[] Settings { get; init; } = [];
 
-    /// <summary>What all have logged.</summary>
+    /// <summary>The log messages of all replicas.</summary>
     public Lines Lines { get; } = new();
 
-    /// <summary>A browser: its cookies go to all replicas, as they do behind one name.</summary>
+    /// <summary>An HTTP client that sends its cookies to all replicas, like a browser behind a load balancer.</summary>
     public HttpClient Browser { get; } = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Patience };
 
     public T Service<T>(int replica)
@@ -51,7 +51,7 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
         await BusyMachine.UntilAsync(async () => (await Hosts.CheckAsync(App(replica), "ready")).Status == HealthStatus.Healthy);
     }
 
-    /// <summary>On a thread of its own, for Data Protection blocks a start until it has its keys.</summary>
+    /// <summary>Starts a replica on a dedicated thread, because Data Protection blocks the start until it has its keys.</summary>
     public async Task LaunchAsync(int replica)
     {
         var (builder, socket) = (WebApplication.CreateEmptyBuilder(new WebApplicationOptions()), _sockets[replica]);
@@ -67,7 +67,7 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
         await Task.Factory.StartNew(() => app.StartAsync(), default, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap();
     }
 
-    /// <summary>Ends a replica; one that is killed says no goodbye. It comes back at another port.</summary>
+    /// <summary>Stops a replica. A killed replica sends no leave notification. A restart uses a new port.</summary>
     public async Task StopAsync(int replica, bool isKilled = false)
     {
         if (_apps[replica] is not { } app)
@@ -91,7 +91,7 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
         _folder.Delete(recursive: true);
     }
 
-    /// <summary>It has its port before its node starts, so that all can be told of each other.</summary>
+    /// <summary>Binds the port before the node starts, so that every replica can be configured with all addresses.</summary>
     private static SwitchedSocket NewSocket() => new(new IPEndPoint(IPAddress.Loopback, 0));
 
     private WebApplication App(int replica) => _apps[replica] ?? throw new InvalidOperationException($"Replica {replica} does not run.");

@@ -88,7 +88,7 @@ public sealed partial class HybridCacheTests
         Assert.NotEqual(0, staleOfTheirs);
     }
 
-    /// <summary>All servers that one result configures share an L2 cache.</summary>
+    /// <summary>Returns a setup action. All servers that it configures share one L2 cache.</summary>
     private static Action<IServiceCollection> SetupOf(StepClock clock, bool hasSecondLevel)
     {
         var level = new HeldCache { Holds = static (_, _) => false };

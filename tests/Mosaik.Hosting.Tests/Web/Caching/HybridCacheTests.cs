@@ -23,7 +23,7 @@ public sealed partial class HybridCacheTests
         {
             foreach (var key in new[] { "removed", "tagged", "set", "kept" })
             {
-                // Which of two servers' writes to the second level comes last is not the subject.
+                // Wait for each write to the L2 cache, because this test is not about racing writes.
                 await ReadAsync(cache, key, "old");
                 await BusyMachine.UntilAsync(async () => !hasSecondLevel || await farm.Service<IDistributedCache>(0).GetAsync(key) is not null);
             }
@@ -168,7 +168,7 @@ public sealed partial class HybridCacheTests
             Assert.Equal(key == "kept" ? "old" : "new", await second.Services.GetRequiredService<HybridCache>().GetOrCreateAsync(key, static _ => new ValueTask<string>("new")));
         await Hosts.EndAsync(second);
 
-        // The first releases used .NET's implementation for the second level.
+        // The first releases used .NET's implementation for the L2 cache.
         HybridCache Stock() => new ServiceCollection().AddSingleton<IDistributedCache>(level).AddHybridCache().Services.BuildServiceProvider().GetRequiredService<HybridCache>();
     }
 
@@ -395,7 +395,7 @@ public sealed partial class HybridCacheTests
         public Task StopAsync(CancellationToken cancellationToken) => Task.WhenAll(_cache.DisposeAsync().AsTask(), _values.DisposeAsync().AsTask());
     }
 
-    /// <summary>A second level whose writes take until the test lets them end.</summary>
+    /// <summary>An L2 cache whose writes block until the test releases them.</summary>
     private sealed class HeldCache : IDistributedCache
     {
         private readonly ConcurrentDictionary<string, byte[]> _values = new();
@@ -410,7 +410,7 @@ public sealed partial class HybridCacheTests
 
         public TaskCompletionSource HasWritten { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        /// <summary>Has the next removal wait for something; yields its result.</summary>
+        /// <summary>Makes the next removal run <paramref name="act"/> first, and returns the result of that action.</summary>
         public Task<T> BeforeNextRemoval<T>(Func<Task<T>> act)
         {
             var result = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -30,7 +30,7 @@ public sealed class LiveSettingsTests
         await farm.StartAsync(2);
         await LimitAsync(5);
 
-        // A value that cannot be read ends nothing, and neither does its correction.
+        // An unparsable value does not stop later updates, including its correction.
         await map.SetManyAsync([new("checkout:limit", "many"), new("CHECKOUT:Limit", "many")]);
         await farm.Lines.UntilAsync("code that reads them threw an exception", count: 3);
         await map.ClearAsync();

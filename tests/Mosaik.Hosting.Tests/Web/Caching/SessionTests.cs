@@ -134,7 +134,7 @@ public sealed class SessionTests
         Assert.Contains("AddMosaik(", error.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>On a busy machine a server may be ready before it has met the others.</summary>
+    /// <summary>Waits until all servers have joined the cache. On a busy machine, a server can be ready before that.</summary>
     internal static async Task MeetAsync(Farm farm)
     {
         foreach (var node in farm.All<Network>())

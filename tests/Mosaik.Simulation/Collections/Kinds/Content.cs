@@ -1,14 +1,11 @@
 namespace Mosaik.Simulation.Collections.Kinds;
 
-/// <summary>
-/// What a collection has to contain, kept by the plainest means there are: a list, in the order of the keys where the kind
-/// has keys.
-/// </summary>
+/// <summary>The reference model of a collection: a plain list, sorted by key if the collection has keys.</summary>
 internal sealed class Content(IEnumerable<Item> items)
 {
     private static readonly Comparer<Item> ByKey = Comparer<Item>.Create(static (a, b) => a.Key.CompareTo(b.Key));
 
-    /// <summary>Nothing.</summary>
+    /// <summary>Creates an empty model.</summary>
     public Content()
         : this([])
     {
@@ -18,7 +15,7 @@ internal sealed class Content(IEnumerable<Item> items)
 
     public int Count => Items.Count;
 
-    /// <summary>The items that a collection with keys shows in an order of its own.</summary>
+    /// <summary>Creates the model of a keyed collection from its items in any order.</summary>
     public static Content OfKeyed(IEnumerable<Item> items) => new(items.OrderBy(static i => i.Key));
 
     public Item? Find(ulong key) => Place(key) is var at and >= 0 ? Items[at] : null;

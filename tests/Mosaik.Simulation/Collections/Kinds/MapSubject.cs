@@ -4,7 +4,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Collections.Kinds;
 
-/// <summary>Maps: the value of a key is that of the last write, and comparisons see it.</summary>
+/// <summary>The workload and model of a map, including compare-exchange.</summary>
 internal sealed class MapSubject(int keys) : Subject
 {
     public override CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter) =>

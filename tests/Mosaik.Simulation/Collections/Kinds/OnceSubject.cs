@@ -3,7 +3,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Collections.Kinds;
 
-/// <summary>What is decided once: the first write in the log counts.</summary>
+/// <summary>The workload and model of a write-once value: the first write in the log wins.</summary>
 internal sealed class OnceSubject : Subject
 {
     public override CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter) =>

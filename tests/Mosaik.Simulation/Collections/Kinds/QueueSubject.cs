@@ -4,12 +4,12 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Collections.Kinds;
 
-/// <summary>Priority queues, with room for all entries or for a few.</summary>
+/// <summary>The workload and model of a bounded or unbounded priority queue.</summary>
 internal sealed class QueueSubject(int keys, int capacity) : Subject
 {
     private const int Priorities = 40;
 
-    /// <summary>Whether entries can lose their places.</summary>
+    /// <summary>Whether entries can be evicted.</summary>
     public bool IsBounded => capacity != int.MaxValue;
 
     public override CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter)
@@ -87,7 +87,7 @@ internal sealed class QueueSubject(int keys, int capacity) : Subject
             content.Put(change(old));
     }
 
-    /// <summary>The order of the keys of one priority: that of the hashes of their encodings.</summary>
+    /// <summary>Keys of equal priority are ordered by the hash of their encoding.</summary>
     private static ulong HashOf(ulong key)
     {
         var writer = new PostcardWriter(stackalloc byte[10]);
@@ -99,7 +99,7 @@ internal sealed class QueueSubject(int keys, int capacity) : Subject
         $"set {Text(entries.Take(10))}", c => queue.SetManyAsync(entries, c),
         s => Array.ForEach(entries, e => Put(s, new Item(e.Key, e.Value, e.Priority))));
 
-    /// <summary>A full queue loses its lowest entry.</summary>
+    /// <summary>A full queue evicts its lowest entry.</summary>
     private void Put(Content content, Item item)
     {
         content.Put(item);

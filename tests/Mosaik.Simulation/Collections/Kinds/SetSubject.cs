@@ -3,7 +3,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Collections.Kinds;
 
-/// <summary>Sets: what was added is there until it is removed.</summary>
+/// <summary>The workload and model of a set.</summary>
 internal sealed class SetSubject(int keys) : Subject
 {
     public override CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter) =>

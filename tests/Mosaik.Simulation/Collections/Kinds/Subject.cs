@@ -3,13 +3,13 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Collections.Kinds;
 
-/// <summary>One kind of collection of numbers: how it is opened and read, and what writers do to it.</summary>
+/// <summary>One kind of collection under test, with integer items: how to open it, read it, and generate writes for it.</summary>
 internal abstract class Subject
 {
-    /// <summary>One write in so many empties the collection.</summary>
+    /// <summary>One in this many candidate writes clears the collection.</summary>
     private const int Rare = 60;
 
-    /// <summary>The most items that one write of many has.</summary>
+    /// <summary>The maximum number of items in a batch write.</summary>
     private const int MostAtOnce = 6;
 
     private ulong _values;
@@ -17,13 +17,13 @@ internal abstract class Subject
     /// <summary>Opens the collection.</summary>
     public abstract CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter);
 
-    /// <summary>What a handle shows now; read when it is asked for.</summary>
+    /// <summary>Captures the current content of a handle. The returned function decodes it lazily.</summary>
     public abstract Func<Content> See(CollectionReader handle);
 
-    /// <summary>Any write, by a writer who sees what its handle shows.</summary>
+    /// <summary>Draws a random write, which may depend on the handle's current content.</summary>
     public abstract Write Draw(CollectionReader writer, SimulationRandom random);
 
-    /// <summary>Many items in one write; null for a kind that has one.</summary>
+    /// <summary>Returns a bulk write, or null for a single-value collection.</summary>
     public virtual Write? Fill(CollectionReader writer, int from, int count) => null;
 
     /// <summary>A value that no other write has, of one to six bytes.</summary>

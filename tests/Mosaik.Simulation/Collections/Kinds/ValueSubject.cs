@@ -4,7 +4,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Collections.Kinds;
 
-/// <summary>Single values, under either name: compared and exchanged by several writers at once.</summary>
+/// <summary>The workload and model of a cell or register, mostly concurrent compare-exchanges.</summary>
 internal sealed class ValueSubject(bool isCell) : Subject
 {
     public override CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter) =>

@@ -3,7 +3,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Simulation.Collections.Kinds;
 
-/// <summary>Sequences: nothing is forgiven here, each write counts once and in its place.</summary>
+/// <summary>The workload and model of a list, in which any duplicated or reordered write is visible.</summary>
 internal sealed class VecSubject : Subject
 {
     public override CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter) =>

@@ -2,23 +2,23 @@ using Mosaik.Collections;
 
 namespace Mosaik.Simulation.Collections.Kinds;
 
-/// <summary>One write: how it is made, and what it does to a collection.</summary>
-/// <param name="Name">For messages.</param>
-/// <param name="Submit">Makes it.</param>
-/// <param name="Apply">Does the same to what has to come out.</param>
+/// <summary>One write, for both the real collection and the model.</summary>
+/// <param name="Name">The description in failure messages.</param>
+/// <param name="Submit">Submits the write to the collection.</param>
+/// <param name="Apply">Applies the write to the model.</param>
 internal sealed record Write(
     string Name, Func<CancellationToken, ValueTask<Revision>> Submit, Action<Content> Apply)
 {
-    /// <summary>When it was made, by the clock of the ledger.</summary>
+    /// <summary>When the write was submitted, by the ledger's logical clock.</summary>
     public long BeganAt { get; set; }
 
-    /// <summary>When it was acknowledged; until then it may still be carried out.</summary>
+    /// <summary>When the write was acknowledged. Until then, it may still take effect.</summary>
     public long EndedAt { get; set; } = long.MaxValue;
 
-    /// <summary>Where it is in the log, if that was said or found out.</summary>
+    /// <summary>The write's log index, if it was acknowledged or inferred.</summary>
     public ulong? Revision { get; set; }
 
-    /// <summary>Whether the writer was told that it will never be carried out.</summary>
+    /// <summary>Whether the write failed with a guarantee that it will never be applied.</summary>
     public bool IsRefused { get; set; }
 
     /// <inheritdoc/>

@@ -2,7 +2,7 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Tests.Collections.Persistent;
 
-/// <summary>What holds for every tree, whatever was done to it.</summary>
+/// <summary>The structural invariants of a tree.</summary>
 internal static class TreeChecks
 {
     public static void Holds<T>(Tree<T> tree, IReadOnlyList<T> model)

@@ -2,7 +2,7 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Tests.Collections.Persistent;
 
-/// <summary>Trees beside sorted and plain lists, under random operations.</summary>
+/// <summary>Compares trees with sorted sets and lists under random operations.</summary>
 public sealed class TreeTests
 {
     private const int Steps = 1500;
@@ -39,7 +39,7 @@ public sealed class TreeTests
         var versions = new List<(Tree<Item> Tree, Item[] Items)>();
         for (var step = 0; step < Steps; step++)
         {
-            // Grows, then shrinks, again and again.
+            // Alternates between growing and shrinking.
             var grows = step / 400 % 2 == 0;
             var item = new Item((ulong)random.Next(ranks), random.Next(400));
             if (!grows && model.Count > 0 && random.Next(4) > 0)

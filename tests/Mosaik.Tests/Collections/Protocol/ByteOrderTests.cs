@@ -34,7 +34,7 @@ public sealed class ByteOrderTests
         Ascends(new Rank(1, 9), new Rank(2, 0));
         Ascends(new Special(1, 9), new Special(2, 0));
         Ascends(new Place { Street = 1, Number = 9 }, new Place { Street = 2, Number = 0 });
-        Assert.Equal(sizeof(ulong), new Orders<Due>().Of(new Due(1)).Order?.Length); // computed members have no say
+        Assert.Equal(sizeof(ulong), new Orders<Due>().Of(new Due(1)).Order?.Length); // computed properties do not affect the order
         Assert.Null(KeyRules.FindProblem<Due>());
     }
 
@@ -87,7 +87,7 @@ public sealed class ByteOrderTests
 
     internal sealed record Ticket(int Number, string? Note);
 
-    /// <summary>The compiler puts what is written out behind what it makes by itself.</summary>
+    /// <summary>The compiler emits the explicit property after the generated one, which differs from the parameter order.</summary>
     internal sealed record Rank(int Level, int Sub)
     {
         public int Level { get; init; } = Level;

@@ -7,7 +7,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Collections.Protocol;
 
-/// <summary>What a member that comes late makes of what others offer it.</summary>
+/// <summary>How a joining member handles snapshot offers.</summary>
 public sealed class CatchUpTests
 {
     private readonly RaftCluster _cluster = new() { ChecksState = false };
@@ -102,7 +102,7 @@ public sealed class CatchUpTests
         _cluster.Deliver(from, "B");
     }
 
-    /// <summary>What B has asked A for; A never hears of it.</summary>
+    /// <summary>Intercepts the requests that B has sent to A, so that A does not receive them.</summary>
     private List<T> Asked<T>()
     {
         _cluster.Deliver("A", "B");

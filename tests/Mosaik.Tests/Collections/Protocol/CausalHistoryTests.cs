@@ -63,7 +63,7 @@ public sealed class CausalHistoryTests
             recent.Record(TimeSpan.FromMilliseconds(10 * i), new LogCursor(Term.One, new LogIndex((ulong)i)), i <= 333 ? other : null);
         Assert.Equal<ulong?>([null, 179, 333, 379], [LastWith(Member, 0.1), LastWith(Member, 2), LastWith(other, 2), LastWith(other, 4)]);
 
-        // What is forgotten may be later than that.
+        // Once old records are evicted, the oldest retained entry is returned, although it may be too late.
         for (var i = 501; i <= 1000; i++)
             recent.Record(TimeSpan.FromSeconds(i), new LogCursor(Term.One, new LogIndex((ulong)i)), null);
         Assert.Equal(745UL, LastWith(Member, 2));

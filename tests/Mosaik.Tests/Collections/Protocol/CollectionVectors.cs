@@ -11,7 +11,7 @@ internal static class CollectionVectors
 
     public static JsonElement Live { get; } = Load("live", "collections.json");
 
-    /// <summary>The rules of a collection named as in the data: <c>Map&lt;string, ulong&gt;</c>.</summary>
+    /// <summary>Creates the core of a collection type as the test vectors name it, such as <c>Map&lt;string, ulong&gt;</c>.</summary>
     public static CollectionCore CoreOf(string type, ulong capacity = ulong.MaxValue) => type switch
     {
         "Map<string, ulong>" => new MapCore(ValueForm<string>.Instance, null),

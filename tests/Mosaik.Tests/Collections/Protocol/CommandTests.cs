@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Collections.Protocol;
 
-/// <summary>Every operation has the bytes that the other programs give it.</summary>
+/// <summary>Every command is encoded as in the computed test vectors and in the recordings of Rust nodes.</summary>
 public sealed class CommandTests
 {
     private static readonly SnapshotRequest Request = new(
@@ -141,7 +141,7 @@ public sealed class CommandTests
         var core = CollectionVectors.CoreOf(vector.Text("types"));
         var command = vector.Hex("command");
         Assert.True(core.IsWellFormed(command));
-        Assert.True(core.IsWellFormed([.. command, 0xFF])); // what follows is ignored
+        Assert.True(core.IsWellFormed([.. command, 0xFF])); // trailing bytes are ignored
         for (var length = 0; length < command.Length; length++)
         {
             Assert.False(core.IsWellFormed(command.AsSpan(0, length)));

@@ -5,7 +5,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Collections.Protocol;
 
-/// <summary>The first entry of a group is lost on its way to members without which nothing is committed.</summary>
+/// <summary>The bootstrap entry of a group is lost on its way to members that the quorum needs.</summary>
 public sealed class FoundingTests
 {
     private readonly RaftCluster _cluster = new() { ChecksState = false };

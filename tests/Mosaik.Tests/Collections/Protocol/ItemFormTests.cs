@@ -4,7 +4,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Tests.Collections.Protocol;
 
-/// <summary>The short ways by which bytes become items.</summary>
+/// <summary>The fast paths that turn bytes into stored items.</summary>
 public sealed class ItemFormTests
 {
     [Fact]

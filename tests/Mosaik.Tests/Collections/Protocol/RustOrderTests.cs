@@ -66,7 +66,7 @@ public sealed class RustOrderTests
         };
         foreach (var vector in Computed("hashes"))
         {
-            if (vector.Text("value") != "unit struct (nothing hashed)") // is no key here
+            if (vector.Text("value") != "unit struct (nothing hashed)") // not a valid key type in .NET
                 Assert.Equal((vector.Text("value"), vector.Text("sipHash13")), (vector.Text("value"), $"{hashes[vector.Text("value")]:x16}"));
         }
     }

@@ -7,7 +7,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Tests.Collections.Protocol;
 
-/// <summary>What commands do, step by step.</summary>
+/// <summary>Applies the command sequences of the test vectors, and checks the state after each step.</summary>
 public sealed class ScenarioTests
 {
     private static readonly JsonElement Scenarios = CollectionVectors.Computed.GetProperty("scenarios");

@@ -7,7 +7,7 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Tests.Collections.Protocol;
 
-/// <summary>What a member does for those that come late, beside its other work.</summary>
+/// <summary>A member interleaves serving snapshot chunks with its other work.</summary>
 public sealed class ServingTests
 {
     private const int Pieces = 10;

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tests.Collections.Protocol;
 
-/// <summary>The messages of a catch-up, computed and as two Rust nodes exchanged them.</summary>
+/// <summary>Snapshot transfer messages match the computed test vectors, and a recorded exchange of two Rust nodes.</summary>
 public sealed class SnapshotMessageTests
 {
     private static readonly LogCursor Anchor = At(2, 300);
@@ -65,7 +65,7 @@ public sealed class SnapshotMessageTests
         foreach (var vector in CollectionVectors.Computed.GetProperty("messages").EnumerateArray())
         {
             var message = vector.Hex("bondPayload");
-            var isChunk = Read(message) is SnapshotMessage.Chunk; // whose items are looked at later
+            var isChunk = Read(message) is SnapshotMessage.Chunk; // a chunk's items are validated later
             for (var length = 0; length < (isChunk ? 6 : message.Length); length++)
                 Assert.Null(Read(message[..length]));
         }

@@ -5,7 +5,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Tests.Collections.Protocol;
 
-/// <summary>The order and the bytes of what members send each other.</summary>
+/// <summary>The order and the encoding of snapshot items.</summary>
 public sealed class SnapshotOrderTests
 {
     [Fact]
