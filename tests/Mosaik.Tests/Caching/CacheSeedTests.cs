@@ -187,7 +187,7 @@ public sealed class CacheSeedTests
         private static int KeyOf(byte[] bytes) => bytes[0] / 2;
 
         private CacheVersion? LiveVersion(CacheCore core, int key) =>
-            core.Table.Find(CoreNet.Key(key)) is { } entry && entry.IsLiveAt(_net.Now) ? _versionOf[CoreNet.ValueOf(entry)!.Value] : null; // a live entry has a value
+            core.Table.Find(CoreNet.Key(key)) is { } entry && entry.IsLiveAt(_net.Now) ? _versionOf[CoreNet.ValueOf(entry)!.Value] : null; // it is live
 
         private void Check(CacheCore core)
         {

@@ -105,7 +105,7 @@ public sealed partial class PrometheusTests
         await silent.ConnectAsync(responder.LocalEndPoint, Cancel);
         Assert.Equal("here", await client.GetStringAsync($"http://{responder.LocalEndPoint}/", Cancel));
         Assert.Equal(0, await silent.GetStream().ReadAsync(new byte[1], Cancel));
-        Assert.Single(staying, static caller => caller.Client.Poll(0, SelectMode.SelectRead)); // the silent connection evicted one caller, and the request then evicted the silent connection
+        Assert.Single(staying, static caller => caller.Client.Poll(0, SelectMode.SelectRead)); // evicted for the silent client, which the request evicted
         Array.ForEach(staying, static caller => caller.Dispose());
     }
 
