@@ -6,7 +6,7 @@ using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Simulation.Raft.Cluster;
 
-/// <summary>A machine whose state is the list of the commands it has applied, as text.</summary>
+/// <summary>A state machine whose state is the list of applied commands, as strings.</summary>
 internal sealed class JournalMachine : IRaftMachine, ILargeState
 {
     private readonly List<string> _state = [];
@@ -22,7 +22,7 @@ internal sealed class JournalMachine : IRaftMachine, ILargeState
 
     public IReadOnlyList<string> State => _state;
 
-    /// <summary>Where each command was said to stand when it was applied.</summary>
+    /// <summary>The log position that the core passed with each applied command.</summary>
     public IReadOnlyList<(ulong Index, Term Term)> Places => _places;
 
     public ILargeState LargeState => this;
@@ -37,7 +37,7 @@ internal sealed class JournalMachine : IRaftMachine, ILargeState
         return true;
     }
 
-    /// <summary>Replaces the state by that of another one.</summary>
+    /// <summary>Replaces the state with that of another state machine.</summary>
     public void CopyFrom(JournalMachine other)
     {
         _state.Clear();
@@ -66,7 +66,7 @@ internal sealed class JournalMachine : IRaftMachine, ILargeState
 
     public static string Decode(ReadOnlySpan<byte> command) => Encoding.UTF8.GetString(command);
 
-    /// <summary>For which calls replies were taken, and of which commands.</summary>
+    /// <summary>The calls whose replies were delivered, with the log range of their commands.</summary>
     public Dictionary<object, LogRange> Answered { get; } = [];
 
     public void DeliverReplies(object call, LogRange assigned) => Answered.Add(call, assigned);
