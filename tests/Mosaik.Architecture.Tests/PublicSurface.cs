@@ -24,7 +24,7 @@ internal static class PublicSurface
             lines.Add(declaration);
             if (includeInherited && declaration.StartsWith("class ", StringComparison.Ordinal))
                 lines.Add("sealed " + declaration); // unsealing a class is not a breaking change
-            if (isInherited && type is { IsSealed: true, BaseType: { } parent })
+            if (includeInherited && type is { IsSealed: true, BaseType: { } parent })
                 lines.Add(declaration.Replace($" : {Name(parent)}", "", StringComparison.Ordinal)); // a class may gain its first base class
             lines.UnionWith(type.GetInterfaces().Where(static i => i.IsPublic).Select(i => $"{Name(type)} is {Name(i)}"));
             for (var from = type; from is not null && (from == type || includeInherited); from = from.BaseType)

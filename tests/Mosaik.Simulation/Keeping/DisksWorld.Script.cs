@@ -222,7 +222,7 @@ internal sealed partial class DisksWorld
         Pass(TimeSpan.FromSeconds(10));
         foreach (var place in _places)
             Start(place);
-        Rest("after a restartBarrier");
+        Rest("after a restart barrier");
         RequireKept(before);
     }
 

@@ -46,12 +46,12 @@ public sealed class AddressFinderTests
     /// </summary>
     [Theory]
     [InlineData("192.168.1.2:5, 127.0.0.1:5", null)]
-    [InlineData("203.0.113.1:5", "203.0.113.1:5 Steady")]
+    [InlineData("203.0.113.1:5", "203.0.113.1:5 EndpointIndependent")]
     [InlineData("203.0.113.1:6, 192.168.1.2:5 by 192.168.1.3", "203.0.113.1:6 Unknown")]
-    [InlineData("203.0.113.1:6, 203.0.113.1:6 by 198.51.100.1", "203.0.113.1:6 Steady")]
-    [InlineData("203.0.113.1:5, 203.0.113.1:7 by 198.51.100.1", "203.0.113.1:5 Varying")]
-    [InlineData("203.0.113.1:5, 203.0.113.1:9 by 198.51.100.1", "203.0.113.1:5 Steady")]
-    [InlineData("203.0.113.1:5, 192.168.1.1:5 by 203.0.113.1", "203.0.113.1:5 Steady")] // by a hairpin
+    [InlineData("203.0.113.1:6, 203.0.113.1:6 by 198.51.100.1", "203.0.113.1:6 EndpointIndependent")]
+    [InlineData("203.0.113.1:5, 203.0.113.1:7 by 198.51.100.1", "203.0.113.1:5 Symmetric")]
+    [InlineData("203.0.113.1:5, 203.0.113.1:9 by 198.51.100.1", "203.0.113.1:5 EndpointIndependent")]
+    [InlineData("203.0.113.1:5, 192.168.1.1:5 by 203.0.113.1", "203.0.113.1:5 EndpointIndependent")] // by a hairpin
     public void What_others_see_tells_of_the_router(string answers, string? expected)
     {
         var view = NatObservation.Of(
