@@ -251,7 +251,6 @@ public sealed class EndpointTests
             MaxUnfinishedHandshakesPerSource = 10,
         });
         var client = world.Add("10.0.0.1:1000");
-        byte[]? token = null;
         List<byte[]> initials = [];
         world.Filter = d =>
         {
@@ -263,7 +262,6 @@ public sealed class EndpointTests
             client.Connect(server);
         world.Settle();
         Assert.Equal(80, initials.Count);
-        Assert.Null(token);
         var one = IPEndPoint.Parse("1.1.1.1:1");
         for (var i = 0; i < 25; i++)
             server.Receive(new Datagram(one, server.Address, initials[i]));
