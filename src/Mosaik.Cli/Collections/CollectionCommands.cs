@@ -161,7 +161,8 @@ internal static class CollectionCommands
     private static async Task<int> RunAsync(Node node, string kind, Verb verb, Argument<string>[] arguments, CancellationToken cancellation)
     {
         var (parsed, errors) = (node.Parsed, node.Parsed.InvocationConfiguration.Error);
-        var import = verb == Import ? await ItemImport.ReadAsync(parsed.GetRequiredValue(verb.File!), errors, cancellation).ConfigureAwait(false) : null;
+        using var file = verb == Import ? await ImportFile.OpenAsync(parsed.GetRequiredValue(verb.File!), cancellation).ConfigureAwait(false) : null;
+        var import = file is null ? null : new ItemImport(file, errors);
         var title = $"{kind} '{parsed.GetRequiredValue(Name)}'";
         var wait = parsed.GetValue(Wait) ?? TimeSpan.FromSeconds(15);
         var secret = SecretOf(parsed);

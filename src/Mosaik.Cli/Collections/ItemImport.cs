@@ -7,17 +7,10 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>Imports a file of JSON Lines. It checks every line before it writes the first one.</summary>
-/// <param name="source">The name of the file, for messages.</param>
-/// <param name="content">The text in UTF-8, without a byte order mark.</param>
+/// <param name="file">The lines.</param>
 /// <param name="errors">Where the progress bar is drawn.</param>
-internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, TextWriter errors)
+internal sealed class ItemImport(ImportFile file, TextWriter errors)
 {
-    /// <summary>The maximum line length, chosen so that an item fits into one command.</summary>
-    public const int MaxLineBytes = 32 * 1024 * 1024;
-
-    /// <summary>The maximum file size. The file is held in memory, because stdin cannot be read again after the check.</summary>
-    public const int MaxFileBytes = 1024 * 1024 * 1024;
-
     private const int BatchBytes = 1024 * 1024;
 
     /// <summary>How many items have been written.</summary>
@@ -25,41 +18,6 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
 
     /// <summary>How many rows were skipped because they had expired.</summary>
     public int Expired { get; set; }
-
-    /// <summary>Reads a file, or stdin for "-", in UTF-8 or in UTF-16 with a byte order mark.</summary>
-    public static async Task<ItemImport> ReadAsync(string path, TextWriter errors, CancellationToken cancellation)
-    {
-        if (path != "-" && !File.Exists(path))
-            throw new ToolException($"the file '{path}' does not exist");
-        var source = path == "-" ? "stdin" : $"'{path}'";
-        using var buffer = new MemoryStream();
-        await using (var input = path == "-" ? Console.OpenStandardInput() : File.OpenRead(path))
-        {
-            var block = new byte[BatchBytes];
-            while (await input.ReadAsync(block, cancellation).ConfigureAwait(false) is > 0 and var length)
-            {
-                if ((input.CanSeek ? input.Length : buffer.Length + length) > MaxFileBytes)
-                    throw new ToolException($"{source} is larger than 1 GiB; split it at line ends and import the parts; nothing was imported");
-                await buffer.WriteAsync(block.AsMemory(0, length), cancellation).ConfigureAwait(false);
-            }
-        }
-
-        var bytes = buffer.GetBuffer().AsMemory(0, (int)buffer.Length);
-        try
-        {
-            return new ItemImport(source, bytes.Span switch
-            {
-                [0xef, 0xbb, 0xbf, ..] => bytes[3..],
-                [0xff, 0xfe, ..] or [0xfe, 0xff, ..] => Encoding.UTF8.GetBytes(
-                    new UnicodeEncoding(bigEndian: bytes.Span[0] == 0xfe, byteOrderMark: false, throwOnInvalidBytes: true).GetString(bytes.Span[2..])),
-                _ => bytes,
-            }, errors);
-        }
-        catch (DecoderFallbackException)
-        {
-            throw new ToolException($"{source} starts with a UTF-16 byte order mark, but is not valid UTF-16; nothing was imported");
-        }
-    }
 
     /// <summary>Checks all lines, and writes their items in order.</summary>
     /// <param name="fields">The fields that an item may have.</param>
@@ -69,8 +27,21 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
     public async Task RunAsync<TItem>(
         string[] fields, Func<JsonElement, TItem> read, Func<List<TItem>, ValueTask<Revision>> write, CancellationToken cancellation)
     {
-        var batches = Parse(fields, read, cancellation);
-        using var progress = new ProgressBar(errors, batches.Sum(static batch => batch.Items.Count));
+        // The check keeps only its last batch. An input with more batches is parsed again.
+        (int Line, List<TItem> Items)[] last = [];
+        var total = 0;
+        try
+        {
+            foreach (var batch in Parse(fields, read, cancellation))
+                (last, total) = ([batch], total + batch.Items.Count);
+        }
+        catch (DecoderFallbackException)
+        {
+            throw new ToolException($"{file.Source} starts with a UTF-16 byte order mark, but is not valid UTF-16; nothing was imported");
+        }
+
+        var batches = last.Sum(static batch => batch.Items.Count) == total ? last : Parse(fields, read, cancellation);
+        using var progress = new ProgressBar(errors, total);
         foreach (var (line, items) in batches)
         {
             try
@@ -79,17 +50,20 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
             }
             catch (MosaikException error)
             {
-                throw new ToolException($"the import stopped at line {line} of {source}, and all earlier lines were imported: {error.Message}");
+                throw new ToolException($"the import stopped at line {line} of {file.Source}, and all earlier lines were imported: {error.Message}");
             }
 
             Count += items.Count;
             progress.Show(Count + Expired);
         }
+
+        if (Count + Expired != total)
+            throw new ToolException($"{file.Source} has changed during the import: it had {total} items, and {Count} were imported");
     }
 
     private static TItem Convert<TItem>(ReadOnlyMemory<byte> line, string[] fields, Func<JsonElement, TItem> read)
     {
-        if (line.Length > MaxLineBytes)
+        if (line.Length > ImportFile.MaxLineBytes)
             throw new FormatException("the line is longer than 32 MiB");
         if (line.Span.TrimStart(" \t"u8) is [(byte)'[', ..])
             throw new FormatException("expected one JSON object per line, not an array; convert an array with jq -c '.[]'");
@@ -105,33 +79,34 @@ internal sealed class ItemImport(string source, ReadOnlyMemory<byte> content, Te
         return read(json.RootElement);
     }
 
-    private List<(int Line, List<TItem> Items)> Parse<TItem>(string[] fields, Func<JsonElement, TItem> read, CancellationToken cancellation)
+    private IEnumerable<(int Line, List<TItem> Items)> Parse<TItem>(string[] fields, Func<JsonElement, TItem> read, CancellationToken cancellation)
     {
-        List<(int Line, List<TItem> Items)> batches = [];
-        var (number, bytesLeft) = (0, 0);
-        foreach (var range in content.Span.Split(content.Span.Contains((byte)'\n') ? (byte)'\n' : (byte)'\r'))
+        var (number, first, bytesLeft, items) = (0, 0, 0, new List<TItem>());
+        foreach (var line in file.ReadLines())
         {
             cancellation.ThrowIfCancellationRequested();
-            var line = content[range];
             number++;
-            if (!line.Span.ContainsAnyExcept(" \t\r"u8))
+            if (line.Length <= ImportFile.MaxLineBytes && !line.Span.ContainsAnyExcept(" \t\r"u8))
                 continue;
             if ((bytesLeft -= line.Length) < 0)
             {
-                batches.Add((number, []));
-                bytesLeft = BatchBytes - line.Length;
+                if (items.Count > 0)
+                    yield return (first, items);
+                (first, bytesLeft, items) = (number, BatchBytes - line.Length, []);
             }
 
             try
             {
-                batches[^1].Items.Add(Convert(line, fields, read));
+                items.Add(Convert(line, fields, read));
             }
             catch (FormatException error)
             {
-                throw new ToolException($"line {number} of {source}: {error.Message}; nothing was imported");
+                var outcome = Count == 0 ? "nothing was imported" : $"the file has changed, and the lines before line {first} were imported";
+                throw new ToolException($"line {number} of {file.Source}: {error.Message}; {outcome}");
             }
         }
 
-        return batches;
+        if (items.Count > 0)
+            yield return (first, items);
     }
 }

@@ -1,0 +1,98 @@
+using System.Buffers;
+using System.Text;
+
+namespace Mosaik.Cli.Collections;
+
+/// <summary>The lines of an import, which can be read twice without being held in memory. A pipe is first copied to a temporary file.</summary>
+/// <param name="content">The seekable input.</param>
+/// <param name="source">The name of the file, for messages.</param>
+internal sealed class ImportFile(Stream content, string source) : IDisposable
+{
+    /// <summary>The maximum line length, chosen so that an item fits into one command.</summary>
+    public const int MaxLineBytes = 32 * 1024 * 1024;
+
+    private const int MaxFileBytes = 1024 * 1024 * 1024, BlockBytes = 64 * 1024;
+
+    public string Source => source;
+
+    /// <summary>Opens a file, or stdin for "-", in UTF-8 or in UTF-16 with a byte order mark.</summary>
+    public static async Task<ImportFile> OpenAsync(string path, CancellationToken cancellation)
+    {
+        if (path != "-" && !File.Exists(path))
+            throw new ToolException($"the file '{path}' does not exist");
+        var (source, content) = path == "-" ? ("stdin", Console.OpenStandardInput()) : ($"'{path}'", File.OpenRead(path));
+        try
+        {
+            if (!content.CanSeek)
+            {
+                await using var pipe = content;
+                content = CreateCopy();
+                var block = new byte[BlockBytes];
+                while (content.Position <= MaxFileBytes && await pipe.ReadAsync(block, cancellation).ConfigureAwait(false) is > 0 and var length)
+                    await content.WriteAsync(block.AsMemory(0, length), cancellation).ConfigureAwait(false);
+            }
+
+            return content.Length <= MaxFileBytes
+                ? new ImportFile(content, source)
+                : throw new ToolException($"{source} is larger than 1 GiB; split it at line ends and import the parts; nothing was imported");
+        }
+        catch
+        {
+            await content.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    /// <summary>Reads the lines in UTF-8. Each is valid until the next is requested, and is cut off somewhere after <see cref="MaxLineBytes"/>.</summary>
+    /// <exception cref="DecoderFallbackException">The file is not valid UTF-16.</exception>
+    public IEnumerable<ReadOnlyMemory<byte>> ReadLines()
+    {
+        var separator = ReadBlocks().Any(static block => block.Span.Contains((byte)'\n')) ? (byte)'\n' : (byte)'\r';
+        var line = new ArrayBufferWriter<byte>();
+        foreach (var block in ReadBlocks())
+        {
+            var rest = block;
+            for (; rest.Span.IndexOf(separator) is >= 0 and var end; rest = rest[(end + 1)..])
+            {
+                line.Write(rest.Span[..end]);
+                yield return line.WrittenMemory;
+                line.ResetWrittenCount();
+            }
+
+            if (line.WrittenCount <= MaxLineBytes)
+                line.Write(rest.Span);
+        }
+
+        yield return line.WrittenMemory;
+    }
+
+    public void Dispose() => content.Dispose();
+
+    private static Stream CreateCopy()
+    {
+        try
+        {
+            // GetTempFileName creates a file that only this user can read. Without a name, it also disappears if the process is killed.
+            var file = new FileStream(Path.GetTempFileName(), FileMode.Open, FileAccess.ReadWrite, FileShare.Delete);
+            File.Delete(file.Name);
+            return file;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return new MemoryStream(); // a container may have no writable directory
+        }
+    }
+
+    private IEnumerable<ReadOnlyMemory<byte>> ReadBlocks()
+    {
+        var block = new byte[BlockBytes];
+        content.Position = 0;
+        _ = content.ReadAtLeast(block, 3, throwOnEndOfStream: false);
+        var isUtf16 = block is [0xff, 0xfe, ..] or [0xfe, 0xff, ..];
+        content.Position = isUtf16 ? 2 : block is [0xef, 0xbb, 0xbf, ..] ? 3 : 0;
+        var utf16 = new UnicodeEncoding(bigEndian: block[0] == 0xfe, byteOrderMark: false, throwOnInvalidBytes: true);
+        using var transcoded = isUtf16 ? Encoding.CreateTranscodingStream(content, utf16, Encoding.UTF8, leaveOpen: true) : null;
+        while ((transcoded ?? content).Read(block) is > 0 and var length)
+            yield return block.AsMemory(0, length);
+    }
+}
