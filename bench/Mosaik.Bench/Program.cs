@@ -5,6 +5,7 @@ using Mosaik.Bench.Peers;
 using Mosaik.Bench.Results;
 using Mosaik.Bench.Running;
 using Mosaik.Bench.Workloads;
+using Mosaik.Bench.Workloads.Tables;
 
 return args switch
 {
@@ -17,6 +18,8 @@ return args switch
     ["table", .. var paths] when paths.Length > 0 => Table(paths),
     ["lines", .. var rest] when LossyLinkBench.Parse(rest) is { } lines => await lines.RunAsync(),
     ["soak", var time] when int.TryParse(time, CultureInfo.InvariantCulture, out var seconds) && seconds > 0 => await ThrottledSoak.RunAsync(seconds),
+    ["capacity", .. var rest] when CapacityBench.Parse(rest) is { } capacity => await capacity.RunAsync(),
+    ["capacity-node", var phase, var directory, .. var rest] when CapacityBench.Parse(rest) is { } capacity => await capacity.RunNodeAsync(phase, directory),
     ["node", var role] => await NodeAsync(role),
     _ => Usage(),
 };
@@ -31,6 +34,7 @@ static int Usage()
         mosaik-bench micro [catalog|codec]… [--quick|--full] [--rounds n] [--out file]
         unshare --net mosaik-bench lines [--megabits n] [--seconds n] [--round-trip ms] [--seed n]
         mosaik-bench soak <seconds>
+        mosaik-bench capacity <heap MiB> <payload MiB> <value bytes>
         mosaik-bench compare --baseline file new1 [new2] [--require must]
         mosaik-bench table file…
 
