@@ -4,10 +4,8 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
-using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Raft.Messages;
-using Mosaik.Primitives;
 using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 
@@ -166,18 +164,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public async ValueTask<Revision> ClearAsync(CancellationToken cancellationToken = default)
     {
-        // The command is not part of a batch, so it must wait for the writes that this node has already queued.
-        await CommitAsync(new Proposal([], []), _timeout, cancellationToken).ConfigureAwait(false);
-        var clear = ((Group<byte[], Unit, Unit>)Instance.Group).ExecuteAsync(new TableCommand.Clear().Encode(), new CallOptions { Timeout = _timeout }, cancellationToken);
-        try
-        {
-            await clear.ConfigureAwait(false);
-            return Revision;
-        }
-        catch (MosaikException e) when (e is GroupOfflineException or GroupTerminatedException)
-        {
-            throw TranslateError(default(Unit), e);
-        }
+        await CommitAsync(TableWriter.ClearAll, _timeout, cancellationToken).ConfigureAwait(false);
+        return Revision;
     }
 
     /// <summary>Removes a row if it still has a revision.</summary>

@@ -23,6 +23,9 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     private TimeSpan _renewAt;
     private bool _isRetrying, _needsLease;
 
+    /// <summary>Stands for <see cref="TableCommand.Clear"/>, which keeps its place among the transactions but is sent alone.</summary>
+    public static Proposal ClearAll { get; } = new([], []);
+
     /// <summary>The duration of the last batch.</summary>
     public TimeSpan RoundTrip { get; private set; }
 
@@ -64,26 +67,30 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     protected override async ValueTask SendAsync()
     {
         var (start, number) = (Context.Now, driver.Read(core => core.Sessions.Stamp(driver.Session, _number.Number + 1)));
+        Call? clear = null;
         lock (Gate)
         {
             (_number, _sentIn, _renewAt) = (number, Group.When.Status.Current.Core.Term, start + (TableLimits.Lease / 10));
-            for (long bytes = 0, rows = 0; Calls is { BatchCount: < TableLimits.BatchProposals, Next.Proposal: var next }; Calls.TakeNext())
+            for (long bytes = 0, rows = 0; Calls is { BatchCount: < TableLimits.BatchProposals, Next: { Proposal: var next } head }; Calls.TakeNext())
             {
                 (bytes, rows) = (bytes + next.CountBytes(), rows + next.CountRead() + next.Writes.Length);
-                if (Calls.BatchCount > 0 && (bytes > BatchBytes || rows > TableLimits.TransactionRows))
+                if (Calls.BatchCount > 0 && (bytes > BatchBytes || rows > TableLimits.TransactionRows || clear is not null || ReferenceEquals(next, ClearAll)))
                     break;
+                clear = ReferenceEquals(next, ClearAll) ? head : null;
             }
         }
 
         try
         {
-            await Group.ExecuteAsync(Build(isRetry: false).Encode(), UntilApplied).ConfigureAwait(false);
-            var reply = driver.Read(core => core.Sessions.ReplyTo(number)) ?? throw Offline(OfflineOutcome.Unknown, OfflineReason.Overwritten);
+            // The session table does not deduplicate a clear command.
+            var options = clear is null ? UntilApplied : UntilApplied with { Retry = RetryPolicy.IfNotExecuted, Timeout = clear.Timeout };
+            await Group.ExecuteAsync(Build(isRetry: false).Encode(), options).ConfigureAwait(false);
+            var reply = clear is not null ? null : driver.Read(core => core.Sessions.ReplyTo(number)) ?? throw Offline(OfflineOutcome.Unknown, OfflineReason.Overwritten);
             RoundTrip = Context.Now - start;
             lock (Gate)
             {
                 Calls.Postpone(start + RoundTrip);
-                Calls.Complete((call, i) => call.Outcome.TrySetResult(TableCore.OutcomeOf(reply, i)));
+                Calls.Complete((call, i) => call.Outcome.TrySetResult(reply is null ? 0 : TableCore.OutcomeOf(reply, i)));
             }
         }
         catch (Exception error)
@@ -102,12 +109,13 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     protected override void OnClosed() => Calls.Expire(TimeSpan.MaxValue);
 
-    private TableCommand.Batch Build(bool isRetry)
+    private TableCommand Build(bool isRetry)
     {
         lock (Gate)
         {
             _isRetrying = isRetry;
-            return new(_number, Calls.Build(static call => call.Proposal, NoOp));
+            var proposals = Calls.Build(static call => call.Proposal, NoOp);
+            return proposals is [var only] && ReferenceEquals(only, ClearAll) ? new TableCommand.Clear() : new TableCommand.Batch(_number, proposals);
         }
     }
 
