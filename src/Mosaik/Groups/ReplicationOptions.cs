@@ -15,7 +15,7 @@ public record ReplicationOptions
     /// <see cref="NetworkOptions.Replicas"/> if that is set, and is <see cref="Safety.Available"/> otherwise.
     /// </summary>
     [AffectsGroupId]
-    public Safety Safety { get; init => (field, HasExplicitSafety) = (value, new(true)); } = Safety.Available;
+    public Safety Safety { get; init => (field, HasExplicitSafety) = (value, new(!HidesSafety || HasExplicitSafety.Value || value != field)); } = Safety.Available;
 
     /// <summary>
     /// Whether this node may vote under <see cref="Safety.Majority(int)"/>. Null (the default) means <see cref="GroupRole.Voter"/>. Use
@@ -84,6 +84,12 @@ public record ReplicationOptions
 
     /// <summary>For tests and the simulation: the member neither sends nor reads .NET extensions, like a Rust node.</summary>
     internal bool IsPlain { get; init; }
+
+    /// <summary>
+    /// Whether the record has a nullable <see cref="Safety"/> of its own. .NET's configuration binder also writes the hidden property's value
+    /// back, which must not count as a choice.
+    /// </summary>
+    private protected virtual bool HidesSafety => false;
 
     /// <summary>Formats the main options for <see cref="ToString"/>, with the secret redacted.</summary>
     /// <param name="builder">Receives the text.</param>

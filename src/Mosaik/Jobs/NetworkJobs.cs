@@ -60,11 +60,11 @@ public sealed class NetworkJobs
         }
 
         // All handles share one session, so a consumer group that only a later handle lists would miss jobs. The group id covers the
-        // safety mode, the tickets and the format.
+        // safety mode and the tickets, but only the name of the format.
         void Share(QueueInstance queue)
         {
             var first = queue.Driver.Options;
-            RequireSame(options.ConsumerGroups.All(first.ConsumerGroups.Contains)
+            RequireSame(options.ConsumerGroups.All(first.ConsumerGroups.Contains) && Equals(values?.Format, queue.Values?.Format)
                 && first == options with { ConsumerGroups = first.ConsumerGroups, Safety = first.Safety, Tickets = first.Tickets, Format = first.Format });
         }
 

@@ -85,7 +85,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
     {
         ArgumentNullException.ThrowIfNull(handler);
         (options ??= new WorkerOptions()).Validate();
-        return RunAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler));
+        return RunAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler) { Owner = this });
 
         async Task RunAsync(JobWorker worker)
         {
@@ -141,7 +141,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Stops the workers of this handle. The node's last handle waits up to five seconds for all workers to return their jobs, and leaves the queue.
+    /// Stops the workers of this handle, and waits up to five seconds for them to return their jobs. The node's last handle then leaves the queue.
     /// </summary>
     /// <returns>A task that completes when the handle is closed.</returns>
     public ValueTask DisposeAsync()
@@ -149,7 +149,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
             return default;
         _closing.Cancel();
-        return _services.ReleaseAsync(_instance);
+        return new(Task.WhenAll(Driver.WaitForWorkersAsync(this), _services.ReleaseAsync(_instance).AsTask()));
     }
 
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>

@@ -15,6 +15,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     // The loop checks the timeouts of new calls and records the gauges at this interval.
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(5);
+
     private readonly JobSessionCore _session;
     private bool _isDisposing;
     private TimeSpan _checkAt;
@@ -69,9 +71,17 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         // A handler that ignores its cancellation must not prevent the shutdown. Its job runs again when the lease expires.
         await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()).Append(WhenIdleAsync()))
-            .WaitAsync(TimeSpan.FromSeconds(5), Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            .WaitAsync(StopTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Group.DisposeAsync().ConfigureAwait(false);
         await Completion.ConfigureAwait(false);
+    }
+
+    /// <summary>Waits until the workers of a handle have stopped, or for the stop timeout.</summary>
+    public async Task WaitForWorkersAsync(object owner)
+    {
+        var workers = Read(_ => _session.Workers.Cast<JobWorker>().Where(worker => worker.Owner == owner).ToArray());
+        await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()))
+            .WaitAsync(StopTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     protected override TimeSpan Advance()

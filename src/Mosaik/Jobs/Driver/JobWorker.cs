@@ -10,6 +10,9 @@ namespace Mosaik.Jobs.Driver;
 internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, Func<CancellationToken, Task>> prepare, TaskScheduler scheduler)
     : LocalWorker(new Offer(options.ConsumerGroup, options.Concurrency, options.MaxCrashes))
 {
+    /// <summary>The handle that has started the worker.</summary>
+    public object? Owner { get; init; }
+
     public WorkerOptions Options => options;
 
     public Func<JobExecution, Func<CancellationToken, Task>> Prepare => prepare;

@@ -113,10 +113,12 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
         {
             while (true)
             {
+                // The wait starts first. Otherwise it could miss a short outage that the loop has seen, and the loop would never send again.
                 var seen = Group.When.Status.Current;
+                var changed = GroupCondition.On(Group.When.Status, now => (now.IsOnline, now.IsLeader, now.Core.Term) != (seen.IsOnline, seen.IsLeader, seen.Core.Term))
+                    .WaitAsync().AsTask();
                 Wake();
-                await GroupCondition.On(Group.When.Status, now => (now.IsOnline, now.IsLeader, now.Core.Term) != (seen.IsOnline, seen.IsLeader, seen.Core.Term))
-                    .WaitAsync().ConfigureAwait(false);
+                await changed.ConfigureAwait(false);
             }
         }
         catch (MosaikException)
