@@ -1,5 +1,6 @@
 using Mosaik.Simulation.Broadcasts;
 using Mosaik.Simulation.Caching;
+using Mosaik.Simulation.Clocks;
 using Mosaik.Simulation.Collections;
 using Mosaik.Simulation.Collections.Releases;
 using Mosaik.Simulation.Collections.Splits;
@@ -27,7 +28,7 @@ internal static class Worlds
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new TableWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
-            new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true),
+            new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ClocksWorldKind(),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true),
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, new SelectionWorldKind()];

@@ -66,14 +66,23 @@ internal static class ExportCommand
     private static ExportedState StateOf(StoredGroup group, OfflineReplica replica, bool agreesOnTime, CancellationToken cancellation)
     {
         // The group's time precedes the snapshot and each command.
-        Replay(group, (chunks, _) => replica.Load(new(chunks.Skip(agreesOnTime ? 1 : 0))), agreesOnTime ? Apply : command => replica.Apply(command, 0), cancellation);
+        var clock = new AgreedClock();
+        Replay(group, (chunks, _) => Load(new(chunks)), agreesOnTime ? Apply : command => replica.Apply(command, 0), cancellation);
         return replica.Export();
+
+        void Load(Queue<ReadOnlyMemory<byte>> chunks)
+        {
+            if (agreesOnTime && chunks.TryDequeue(out var time))
+                clock.Load(time.Span, TimeSpan.Zero);
+            replica.Load(chunks);
+        }
 
         void Apply(ReadOnlySpan<byte> command)
         {
             if (!AgreedClock.TryRead(ref command, out var time))
                 throw new InvalidDataException("A command lacks its time.");
-            replica.Apply(command, time);
+            clock.Advance(time, TimeSpan.Zero);
+            replica.Apply(command, clock.Time);
         }
     }
 

@@ -23,7 +23,7 @@ public readonly record struct ApplyContext(
     private readonly DateTimeOffset? _time;
 
     /// <summary>
-    /// Gets the time on the leader's clock when it accepted the command, with millisecond precision. The value is the
+    /// Gets the time on a quorum's clocks when the leader accepted the command, with millisecond precision. The value is the
     /// same on all members and never decreases. All commands of a batch have the same time.
     /// </summary>
     /// <exception cref="InvalidOperationException">The group was joined without <see cref="GroupOptions.AgreesOnTime"/>.</exception>

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Protocol.Raft;
 
@@ -6,6 +7,9 @@ namespace Mosaik.Groups;
 /// <content>Leadership transfer, and commands that only a leader may append.</content>
 public partial class Group<TCommand, TQuery, TResult>
 {
+    /// <summary>The clocks of a group with <see cref="GroupOptions.AgreesOnTime"/>.</summary>
+    internal GroupTime Time => _instance.Machine.Time ?? throw new InvalidOperationException("The group has no agreed time.");
+
     /// <summary>
     /// Transfers leadership to another member while this node stays in the group. Use it when the node is about to shut
     /// down or can no longer do the leader's work. It takes milliseconds if a successor is available, and at most one

@@ -1,6 +1,7 @@
 using Mosaik.Discovery;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Clocks;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Reporting;
@@ -392,7 +393,8 @@ public sealed class NetworkGroups
             : (sync as ISyncSchemeSource)?.CreateScheme();
         context.RetainsSyncMessages = scheme?.KeepsMessages ?? true;
         adapter.Deduplication = options.RepeatableCalls ? new DeduplicationTable(options.RememberedCalls, context.Loop) : null;
-        adapter.Time = options.AgreesOnTime ? new GroupTime(Context) : null;
+        context.Clocks = options.AgreesOnTime ? new ClockSampler(context, machine as IFollowsCalendar) : null;
+        adapter.Time = context.Clocks?.Time;
         adapter.Watchdog = context.ApplyWatchdog;
         var log = options.LogStore ?? new InMemoryLogStore();
         var data = options.IsStored == false ? null : Context.Data;

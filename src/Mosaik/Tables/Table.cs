@@ -40,7 +40,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
 
     internal RowCodec<TKey, TValue> Codec { get; }
 
-    private long WallTime => _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
+    private long WallTime => Instance.Group.Time.WallTime;
 
     /// <summary>Returns all rows of this node's replica, for several reads of one state. The call copies nothing.</summary>
     /// <returns>The snapshot.</returns>

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Groups.Driver.Calls;
+using Mosaik.Groups.Driver.Clocks;
 using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Persistence.Protocol;
@@ -47,6 +48,9 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     /// <summary>Compares the group's types with those of its directory and its peers; null if they are not checked. Set before the loop starts.</summary>
     public LayoutGuard? Layouts { get; set; }
+
+    /// <summary>Samples the voters' clocks; null if the group has no agreed time. Set before the loop starts.</summary>
+    public ClockSampler? Clocks { get; set; }
 
     public GroupOptions Options { get; } = options;
 

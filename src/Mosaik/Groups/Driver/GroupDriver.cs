@@ -155,6 +155,7 @@ internal sealed partial class GroupDriver : IBondObserver
     void IBondObserver.OnBondUp(BondConnection bond)
     {
         Invariant.Holds(_loop.IsCurrent);
+        _context.Clocks?.OnBondUp(bond);
         var isVoter = bond.Extension?.Role == GroupRole.Voter && _context.Options.Safety.Admits(bond.PeerId);
         if (Gate?.Admit(bond.Number, bond.Member, isVoter, bond.Extension?.History, _context.Now, _batches.Current) == false)
             return;
@@ -223,6 +224,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private void ProcessInputs()
     {
+        _context.Clocks?.Advance(_core, Status.Current.Core, _bonds.All, _batches.Current);
         ProcessMessages();
         if (_promotion.IsDue(_core, _context.Now))
         {
@@ -364,6 +366,8 @@ internal sealed partial class GroupDriver : IBondObserver
             next = retry;
         if (Traces.NextDeadline is var traces && traces < next)
             next = traces;
+        if (_context.Clocks?.NextDeadline is { } clocks && clocks < next)
+            next = clocks;
 
         // A later deadline needs no timer: the next heartbeat wakes the loop if that deadline still applies.
         if (_core.QuiescenceDeadline is var quiescence && quiescence < next && quiescence <= _context.Now + _parts.Settings.HeartbeatInterval)

@@ -173,7 +173,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
             if (!TryDecode(commands[i].Span, out var id, out _batch[i]!)) // the value is not used on failure
                 throw new MosaikDecodeException(
                     $"committed command {next + (ulong)i} is not a valid {typeof(TCommand).DisplayName()}", 0);
-            if (Time is { } time && time.IsLater(commands[i].Span, out var stamp))
+            if (Time is { } time && time.IsChangedBy(commands[i].Span, out var stamp))
             {
                 // Commands that are applied together must have the same timestamp.
                 ApplyRun(commands, first, i, context);
@@ -217,7 +217,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
     /// <inheritdoc/>
     public int LevelOf(ReadOnlySpan<byte> command) =>
-        Machine is IFeatureLevels<TCommand> levels && TryDecode(command, out _, out var decoded) ? levels.GetFeatureLevel(decoded) : 1;
+        Machine is IFeatureLevels<TCommand> levels && TryUnwrap(ref command, out _) ? levels.GetFeatureLevel(command, Commands) : 1;
 
     /// <inheritdoc/>
     public ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => Time is null ? commands : Time.Stamp(commands);

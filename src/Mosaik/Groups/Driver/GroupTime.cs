@@ -3,31 +3,77 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Connects a group's <see cref="AgreedClock"/> to this node's wall clock and monotonic clock. Only the group's loop uses it.</summary>
-internal sealed class GroupTime(GroupsContext node)
+/// <summary>Connects a group's <see cref="AgreedClock"/> to the clocks of its voters. The loop changes it, and any thread may read it.</summary>
+internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
 {
-    private readonly AgreedClock _clock = new();
+    private readonly Lock _lock = new();
+    private readonly AgreedClock _clock = new() { FollowsCalendar = followsCalendar };
+    private readonly QuorumClock _quorum = new(QuorumClock.OffsetOf(node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), node.Now));
 
     /// <summary>The timestamp of the last applied command.</summary>
     public DateTimeOffset Current => DateTimeOffset.FromUnixTimeMilliseconds(_clock.Time);
 
-    /// <inheritdoc cref="AgreedClock.Stamp"/>
-    public ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) =>
-        _clock.Stamp(commands, node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), node.Now);
+    /// <summary>This node's own Unix time in milliseconds.</summary>
+    public long LocalTime => node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>Whether an entry's timestamp is later than <see cref="Current"/>.</summary>
-    public bool IsLater(ReadOnlySpan<byte> entry, out long stamp) => AgreedClock.TryRead(ref entry, out stamp) && stamp > _clock.Time;
+    /// <summary>The Unix time in milliseconds according to a quorum's clocks.</summary>
+    public long WallTime
+    {
+        get
+        {
+            var wall = LocalTime;
+            var own = QuorumClock.OffsetOf(wall, node.Now);
+            lock (_lock)
+                return wall - own + _quorum.Read(own);
+        }
+    }
+
+    /// <summary>The timestamp that this node would assign now as the leader.</summary>
+    public long NextStamp
+    {
+        get
+        {
+            var wall = WallTime;
+            lock (_lock)
+                return _clock.NextStamp(wall, node.Now);
+        }
+    }
+
+    /// <inheritdoc cref="AgreedClock.Stamp"/>
+    public ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => AgreedClock.Stamp(commands, NextStamp);
+
+    /// <summary>Whether an entry's timestamp changes <see cref="Current"/>.</summary>
+    public bool IsChangedBy(ReadOnlySpan<byte> entry, out long stamp) => AgreedClock.TryRead(ref entry, out stamp) && stamp > _clock.Time;
+
+    /// <summary>Passes new samples to <see cref="QuorumClock.Update"/>.</summary>
+    public (bool HasQuorum, bool NeedsRewind) Update(long own, bool isVoter, ClockSample[] peers, int voters, int level)
+    {
+        lock (_lock)
+        {
+            _quorum.Update(own, isVoter, peers, voters);
+            _clock.MayRewind = level >= AgreedClock.RewindLevel;
+            _clock.Compare(_quorum.UpperBound, node.Now);
+            return (_quorum.UpperBound is not null, _clock.NeedsRewind(node.Now));
+        }
+    }
 
     /// <inheritdoc cref="AgreedClock.Advance"/>
-    public void Advance(long stamp) => _clock.Advance(stamp, node.Now);
+    public void Advance(long stamp)
+    {
+        lock (_lock)
+            _clock.Advance(stamp, node.Now);
+    }
 
-    /// <inheritdoc cref="AgreedClock.Reset"/>
-    public void Reset() => _clock.Reset();
+    public void Reset()
+    {
+        lock (_lock)
+            _clock.Reset();
+    }
 
     /// <summary>Wraps a state machine so that its snapshots include the time.</summary>
-    public ISnapshotable With(ISnapshotable machine) => new Store(_clock, node, machine);
+    public ISnapshotable With(ISnapshotable machine) => new Store(_clock, _lock, node, machine);
 
-    private sealed class Store(AgreedClock clock, GroupsContext node, ISnapshotable machine) : ISnapshotable
+    private sealed class Store(AgreedClock clock, Lock guard, GroupsContext node, ISnapshotable machine) : ISnapshotable
     {
         // The time is the first chunk of the snapshot.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => machine.Save().Prepend(clock.Save());
@@ -38,7 +84,8 @@ internal sealed class GroupTime(GroupsContext node)
         {
             if (pieces.Count == 0)
                 throw new MosaikDecodeException("the snapshot lacks the group's time", 0);
-            clock.Load(pieces.Dequeue().Span, node.Now);
+            lock (guard)
+                clock.Load(pieces.Dequeue().Span, node.Now);
             machine.Consume(pieces);
         }
     }

@@ -8,6 +8,7 @@ using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Quotas.Driver;
+using Mosaik.Networking.Driver;
 using Mosaik.Networking.Driver.Sharing;
 using Mosaik.Networking.Protocol;
 using Mosaik.Primitives;
@@ -61,6 +62,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
 
     /// <summary>The peer entries that one group has already sent, so that other groups need not repeat them.</summary>
     public SentPeerEntries SentEntries { get; } = new();
+
+    /// <summary>Limits the warnings about wrong clocks, which all groups notice together.</summary>
+    public LogLimiter ClockWarnings { get; } = new(discovery.Driver.TimeProvider, TimeSpan.FromMinutes(1));
 
     /// <summary>Makes this node known to peers that do not know it.</summary>
     public CatalogExchangeCoalescer CatalogExchanges { get; } = new();

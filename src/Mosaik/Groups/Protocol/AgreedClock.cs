@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Protocol;
 
 /// <summary>
 /// The replicated clock of a group: the highest timestamp that a leader has attached to an applied command, in Unix milliseconds
-/// (docs/protocol/groups.md#agreed-time).
+/// (docs/protocol/groups.md#agreed-time). Only a timestamp that is marked as a rewind sets it back.
 /// </summary>
 /// <remarks>
 /// <see cref="Time"/> is part of the replicated state. It is equal on all members at the same log index, and is included in snapshots.
@@ -18,9 +18,20 @@ internal sealed class AgreedClock
     /// <summary>The end of the year 9999, beyond which .NET has no dates.</summary>
     public const long MaxTimestamp = 253_402_300_799_999;
 
+    /// <summary>The feature level that a rewind needs.</summary>
+    public const int RewindLevel = 2;
+
+    /// <summary>A time that is at most this far ahead pauses instead of rewinding, so the skew that discovery tolerates activates no level.</summary>
+    private const long MaxPauseMs = 50_000;
+
+    private const long RewindFlag = 1L << 62;
+
+    // The clocks may be the ones that are wrong, so a brief jump into the past is ignored.
+    private static readonly TimeSpan PauseAfter = TimeSpan.FromSeconds(5), RewindAfter = TimeSpan.FromSeconds(30);
+
     // A lower bound for the agreed time, and the local monotonic time at which it was observed.
     private long _known;
-    private TimeSpan? _knownAt;
+    private TimeSpan? _knownAt, _aheadSince, _farAheadSince;
 
     /// <summary>Is mixed into the signature of a state machine whose commands have timestamps.</summary>
     public static UniqueId Signature { get; } = UniqueId.From("mosaik.net/groups/agreed-time/1");
@@ -28,22 +39,27 @@ internal sealed class AgreedClock
     /// <summary>The timestamp of the last applied command.</summary>
     public long Time { get; private set; }
 
+    /// <summary>Whether the state machine stores absolute times, so that a time that is ahead must return to the quorum's clocks.</summary>
+    public bool FollowsCalendar { get; init; }
+
+    /// <summary>Whether <see cref="RewindLevel"/> is active.</summary>
+    public bool MayRewind { get; set; }
+
+    /// <summary>Returns a timestamp without its rewind mark.</summary>
+    public static long TimeOf(long stamp) => stamp & ~RewindFlag;
+
     /// <summary>Reads the timestamp at the start of an entry, and advances past it.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> entry, out long stamp)
     {
-        if (!BinaryPrimitives.TryReadInt64LittleEndian(entry, out stamp) || stamp is < 0 or > MaxTimestamp)
+        if (!BinaryPrimitives.TryReadInt64LittleEndian(entry, out stamp) || TimeOf(stamp) is < 0 or > MaxTimestamp)
             return false;
         entry = entry[Length..];
         return true;
     }
 
     /// <summary>Copies commands and fills in their timestamp placeholders. Only the leader calls it.</summary>
-    /// <param name="commands">The commands.</param>
-    /// <param name="wall">This node's wall clock, in Unix milliseconds.</param>
-    /// <param name="now">This node's monotonic time.</param>
-    public ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long wall, TimeSpan now)
+    public static ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long stamp)
     {
-        var stamp = Math.Min(Math.Max(wall, Floor(now)), MaxTimestamp);
         var stamped = new ReadOnlyMemory<byte>[commands.Length];
         for (var i = 0; i < stamped.Length; i++)
         {
@@ -55,17 +71,42 @@ internal sealed class AgreedClock
         return stamped;
     }
 
-    /// <summary>Advances the clock to the timestamp of the command that is about to be applied.</summary>
+    /// <summary>The timestamp that a leader assigns when the quorum's clocks show <paramref name="wall"/>.</summary>
+    public long NextStamp(long wall, TimeSpan now)
+    {
+        wall = Math.Clamp(wall, 0, MaxTimestamp);
+
+        // Every command is marked until the first one is applied. An unmarked one would restore the wrong time.
+        if (MayRewind && NeedsRewind(now))
+            return wall | RewindFlag;
+        var pauses = now - _aheadSince >= PauseAfter && Time - wall <= MaxPauseMs;
+        return Math.Min(Math.Max(wall, pauses ? Time : Floor(now)), MaxTimestamp);
+    }
+
+    /// <summary>Compares the time with an offset that the clocks of a quorum do not exceed, or with null if they are unknown.</summary>
+    public void Compare(long? upperBound, TimeSpan now)
+    {
+        if (!FollowsCalendar)
+            return;
+        _aheadSince = QuorumClock.OffsetOf(Floor(now), now) - upperBound > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
+        _farAheadSince = QuorumClock.OffsetOf(Time, now) - upperBound > MaxPauseMs ? _farAheadSince ?? now : null;
+    }
+
+    public bool NeedsRewind(TimeSpan now) => now - _farAheadSince >= RewindAfter;
+
+    /// <summary>Sets the clock to the timestamp of the command that is about to be applied.</summary>
     public void Advance(long stamp, TimeSpan now)
     {
         if (stamp <= Time)
             return;
-        Time = stamp;
-        if (stamp > Floor(now))
-            (_known, _knownAt) = (stamp, now);
+        if (stamp >= RewindFlag)
+            Reset();
+        Time = TimeOf(stamp);
+        if (Time > Floor(now) || (_farAheadSince is null && now - _aheadSince >= PauseAfter))
+            (_known, _knownAt) = (Time, now);
     }
 
-    public void Reset() => (Time, _known, _knownAt) = (0, 0, null);
+    public void Reset() => (Time, _known, _knownAt, _aheadSince, _farAheadSince) = (0, 0, null, null, null);
 
     /// <summary>Serializes the time for a snapshot.</summary>
     public ReadOnlyMemory<byte> Save()
@@ -79,15 +120,15 @@ internal sealed class AgreedClock
     /// <exception cref="MosaikDecodeException">The bytes are not a valid timestamp.</exception>
     public void Load(ReadOnlySpan<byte> saved, TimeSpan now)
     {
-        if (!TryRead(ref saved, out var time) || !saved.IsEmpty)
+        if (!TryRead(ref saved, out var time) || !saved.IsEmpty || time > MaxTimestamp)
             throw new MosaikDecodeException("the snapshot lacks the group's time", 0);
         Reset();
         Advance(time, now);
     }
 
     /// <summary>
-    /// The lowest timestamp that a leader may assign. It advances at 90% of real time, so that entries still expire under a leader whose
-    /// clock is behind.
+    /// The lowest timestamp that a leader may assign. It advances at 90% of real time, so that entries still expire while the
+    /// clocks are behind.
     /// </summary>
     private long Floor(TimeSpan now) => _knownAt is { } at ? _known + ((now - at).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
 }

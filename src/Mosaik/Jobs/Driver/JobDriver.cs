@@ -46,7 +46,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
     public JobTelemetry Telemetry { get; }
 
-    public long WallTime => Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
+    public long WallTime => Group.Time.WallTime;
 
     protected override TimeSpan NextBatchAt => _session.NextCommand;
 

@@ -17,7 +17,8 @@ internal sealed class RecurringJob(
 {
     private const long PauseMs = 200, MaxSleepMs = 10_000;
 
-    private long? _declaredAt;
+    private readonly ScheduleCore _schedule = new(name, definition);
+    private bool _isDeclared;
 
     /// <summary>Runs until it is canceled or the queue is closed.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -45,22 +46,22 @@ internal sealed class RecurringJob(
     /// <summary>Returns the milliseconds until the next step.</summary>
     private async Task<long> StepAsync(CancellationToken cancellationToken)
     {
-        var (last, time) = driver.Read(table => (table.FindSchedule(name), table.Time));
-        if (last is null || _declaredAt is not { } declaredAt)
+        var (last, wall) = (driver.Read(table => table.FindSchedule(name)), driver.WallTime);
+        if (last is null || !_isDeclared)
         {
             await driver.OperateAsync(new Operation(Verb.AddSchedule, name, 0, definition), cancellationToken).ConfigureAwait(false);
-            _declaredAt = driver.Read(static table => table.Time);
+            _isDeclared = true;
             return 1;
         }
 
-        // A changed schedule does not catch up on occurrences from before it was deployed.
-        var after = last.Definition == definition ? last.At : Math.Max(last.At, declaredAt);
+        var after = _schedule.StartOf(last, wall, driver.Context.Now);
         if (nextAfter(DateTimeOffset.FromUnixTimeMilliseconds(after)) is not { } next)
             return MaxSleepMs;
         var at = next.ToUnixTimeMilliseconds();
-        if (at - Math.Max(time, driver.WallTime) is > 0 and var remaining)
+        if (at - wall is > 0 and var remaining)
             return Math.Min(remaining, MaxSleepMs);
-        await driver.EnqueueAsync(new NewJob(bodyOf(next), 0, new Occurrence(name, definition, at)), cancellationToken).ConfigureAwait(false);
+        var occurrence = _schedule.Propose(last, at, wall, driver.Group.Time.NextStamp);
+        await driver.EnqueueAsync(new NewJob(bodyOf(next), 0, occurrence), cancellationToken).ConfigureAwait(false);
 
         // The occurrence is ignored if it is not yet due by the leader's clock.
         return Math.Clamp(at - driver.Read(static table => table.Time), 1, MaxSleepMs);

@@ -77,8 +77,17 @@ internal sealed class TableDriver
         lock (_lock)
         {
             var (revision, expiry, expired, hadLeases) = (_core.Revision, _core.NextExpiry, _core.ExpiredRows, _core.Leases.Count > 0);
+            var time = _core.Time;
             foreach (var command in commands)
                 _core.Apply(command, context.Term.Value, context.Time.ToUnixTimeMilliseconds());
+            if (_core.Time < time)
+            {
+                TablesLog.TimeRewound(_logger, _instance.StoreId, DateTimeOffset.FromUnixTimeMilliseconds(time), context.Time);
+                _upkeep.Ttls.OnRewound(_core, _context.Now);
+                Writer.Wake();
+            }
+
+            _upkeep.Ttls.Prune(_core);
             if (_core.Revision != revision)
                 _instance.Publish(_core.Freeze());
             if (_core.ExpiredRows != expired)
@@ -98,7 +107,7 @@ internal sealed class TableDriver
             core.Load(snapshot);
         _instance.Publish(core.Freeze());
         lock (_lock)
-            _core = core;
+            (_core, _upkeep.Ttls) = (core, new());
         if (snapshot is null)
             Interlocked.Exchange(ref _discarded, new()).Cancel();
         Writer.Wake();
@@ -149,15 +158,19 @@ internal sealed class TableDriver
             (_wasSuspended, needsLease) = (isSuspended, isSuspended || _core.Leases.ContainsKey(Session));
             if (!status.IsLeader || _isSweeping)
                 return TimeSpan.MaxValue;
-            var command = _upkeep.TakeCommand(_core, status.Core.Term.Value, _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), _context.Now, out var next);
+            var command = _upkeep.TakeCommand(_core, status.Core.Term.Value, _instance.Group.Time.NextStamp, _context.Now, out var next);
             if (command is not null)
                 _ = SweepAsync(command, status.Core.Term); // beside the batches, so that a mass expiration does not delay them
             return next;
         }
     }
 
-    private TableCore NewCore() =>
-        new(Limits) { CopiedValues = CopiedValues, Rejected = (proposal, condition) => Contention.OnRejected(proposal, condition, Writer.RoundTrip) };
+    private TableCore NewCore() => new(Limits)
+    {
+        CopiedValues = CopiedValues,
+        Rejected = (proposal, condition) => Contention.OnRejected(proposal, condition, Writer.RoundTrip),
+        Scheduled = (revision, isRelative) => _upkeep.Ttls.OnScheduled(revision, isRelative, _core.Time, _context.Now),
+    };
 
     private async Task SweepAsync(TableCommand command, Term term)
     {

@@ -2,6 +2,7 @@ using Mosaik.Collections;
 using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Driver.Clocks;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
@@ -11,11 +12,11 @@ namespace Mosaik.Tables.Driver;
 /// <summary>A table as the state machine of a group. Callers find their outcomes in the session table, so the replies are unused.</summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : ICustomMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<byte[]>
+    : ICustomMachine, IFollowsCalendar, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature;
 
-    public int MaxFeatureLevel => 1;
+    public int MaxFeatureLevel => 2;
 
     public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.RetainedCommands };
 
@@ -59,12 +60,16 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public Unit Query(Unit query) => query; // readers use the published state
 
+    public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => command is [>= TableCommand.FirstTagOfLevel2, ..] ? 2 : 1;
+
+    public void OnRewindDue() => driver.Writer.Wake();
+
     public bool IsWellFormed(ReadOnlySpan<byte> command) => TableCommand.Decode(command) is not null;
 
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => TableCommand.Decode(command) switch
     {
         TableCommand.Batch batch => Array.TrueForAll(batch.Proposals, static proposal => proposal.Writes.Length == 0),
-        var other => other is TableCommand.Expire or TableCommand.Revoke or TableCommand.Release,
+        var other => other is TableCommand.Expire or TableCommand.ExpireRows or TableCommand.Revoke or TableCommand.Release,
     };
 
     public IEnumerable<ReadOnlyMemory<byte>> Save() => driver.Read(static core => core.Save());

@@ -15,8 +15,11 @@ namespace Mosaik.Tables.Protocol;
 [DerivedTypeShape(typeof(Release), Tag = 3)]
 [DerivedTypeShape(typeof(Copy), Tag = 4)]
 [DerivedTypeShape(typeof(Clear), Tag = 5)]
+[DerivedTypeShape(typeof(ExpireRows), Tag = FirstTagOfLevel2)]
 internal abstract partial record TableCommand
 {
+    public const int FirstTagOfLevel2 = 6;
+
     /// <summary>Decodes a command, or returns null if it is malformed or exceeds a limit.</summary>
     public static TableCommand? Decode(ReadOnlySpan<byte> bytes) =>
         PostcardSerializer.Default.TryDecode<TableCommand>(bytes, out var command, PostcardForm.Canonical).IsSuccess && command switch
@@ -24,6 +27,7 @@ internal abstract partial record TableCommand
             Batch batch => batch.Number.Session != 0 && batch.Proposals.Length <= TableLimits.BatchProposals
                 && Array.TrueForAll(batch.Proposals, static proposal => proposal.IsValid()),
             Copy copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Unlimited } && copy.Write.IsValid(),
+            ExpireRows expire => expire.Rows.Length <= TableLimits.TransactionRows,
             _ => true,
         } ? command : null;
 
@@ -46,4 +50,7 @@ internal abstract partial record TableCommand
 
     /// <summary>Removes all rows.</summary>
     internal sealed record Clear : TableCommand;
+
+    /// <summary>Expires rows before their stored time, unless they have changed. It needs feature level 2.</summary>
+    internal sealed record ExpireRows(ReadCondition[] Rows) : TableCommand;
 }

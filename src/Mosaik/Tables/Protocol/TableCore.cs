@@ -30,6 +30,9 @@ internal sealed partial class TableCore(TableLimits limits)
     /// <summary>Is called for each rejected transaction, with the condition that failed.</summary>
     public Action<Proposal, ReadCondition>? Rejected { get; init; }
 
+    /// <summary>Is called for each write that sets an expiration time, with its revision and whether its lifetime is relative.</summary>
+    public Action<ulong, bool>? Scheduled { get; init; }
+
     public ulong Revision { get; private set; }
 
     public int Count => _rows.Count;
@@ -55,6 +58,8 @@ internal sealed partial class TableCore(TableLimits limits)
     public static ulong? OutcomeOf(byte[] reply, int proposal) =>
         BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(proposal * sizeof(ulong))) is > 0 and var outcome ? outcome - 1 : null;
 
+    public TableItem? FindUnchanged(ReadCondition read) => _rows.Find(read.From) is { } row && row.Revision == read.Revision ? row : null;
+
     public bool HasSuspendedRows(ulong session) => _suspended.FirstOf(session) is not null;
 
     public TableState Freeze() => new(Revision, _rows.Tree.Freeze(), _tombstonesByAge.Tree.Freeze(), _horizon, _epochs);
@@ -62,7 +67,7 @@ internal sealed partial class TableCore(TableLimits limits)
     /// <exception cref="InvalidDataException">The command is malformed.</exception>
     public void Apply(ReadOnlySpan<byte> command, ulong term, long time)
     {
-        (_term, Time) = (term, Math.Max(Time, time));
+        (_term, Time) = (term, time);
         switch (TableCommand.Decode(command))
         {
             case TableCommand.Batch batch when Sessions.IsNew(batch.Number):
@@ -70,6 +75,10 @@ internal sealed partial class TableCore(TableLimits limits)
                 break;
             case TableCommand.Expire:
                 Sweep(() => NextExpiry <= Time ? _byExpiry[0] : null, Expire);
+                break;
+            case TableCommand.ExpireRows expire:
+                foreach (var due in expire.Rows.Select(FindUnchanged).OfType<TableItem>())
+                    Expire(due);
                 break;
             case TableCommand.Revoke revoke when _leases.GetValueOrDefault(revoke.Owner) == revoke.Renewal:
                 Sweep(() => _byOwner.FirstOf(revoke.Owner), row => Store(row.With(NextRevision(), row.ExpiresAt, row.Owner, TableChangeKind.Expired)));
@@ -130,6 +139,8 @@ internal sealed partial class TableCore(TableLimits limits)
             Store(row);
             if (write.Kind == WriteKind.Set)
                 CopiedValues?.Add(row.Content);
+            if (row.ExpiresAt != 0)
+                Scheduled?.Invoke(row.Revision, write.Lifetime == LifetimeKind.Duration);
         }
 
         return revision ?? 0;

@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Protocol;
 
 namespace Mosaik.Tables.Protocol;
 
@@ -9,17 +10,18 @@ internal sealed class UpkeepCore
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(10), MaxInterval = TimeSpan.FromSeconds(5);
 
     private readonly LeaseTracker _tracker = new(session: 0, TableLimits.Lease);
-    private (long Time, TimeSpan At) _agreed;
     private TimeSpan _sweepAt;
     private ulong? _term;
+
+    public TtlTracker Ttls { get; set; } = new();
 
     /// <summary>The command that the leader should execute now, or null.</summary>
     /// <param name="table">The leader's replica.</param>
     /// <param name="term">Its term.</param>
-    /// <param name="wall">Its Unix time in milliseconds.</param>
+    /// <param name="stamp">The timestamp that it would give a command.</param>
     /// <param name="now">Its monotonic time.</param>
     /// <param name="next">When to ask again, unless the table changes.</param>
-    public TableCommand? TakeCommand(TableCore table, ulong term, long wall, TimeSpan now, out TimeSpan next)
+    public TableCommand? TakeCommand(TableCore table, ulong term, long stamp, TimeSpan now, out TimeSpan next)
     {
         // No process could renew its lease while there was no leader.
         if (_term != term)
@@ -37,14 +39,14 @@ internal sealed class UpkeepCore
             _tracker.Remove(owner);
         }
 
-        next = _tracker.NextExpiration;
+        if (Ttls.NextDeadline <= now)
+            return new TableCommand.ExpireRows(Ttls.GetDue(now));
+        if (stamp != AgreedClock.TimeOf(stamp))
+            return new TableCommand.Expire(); // carries the rewind
+        next = Ttls.NextDeadline < _tracker.NextExpiration ? Ttls.NextDeadline : _tracker.NextExpiration;
         if (table.NextExpiry == long.MaxValue)
             return null;
-        if (table.Time != _agreed.Time)
-            _agreed = (table.Time, now);
-
-        // The agreed time also advances under a leader whose clock is behind.
-        var left = table.NextExpiry - Math.Max(wall, _agreed.Time + (long)(now - _agreed.At).TotalMilliseconds);
+        var left = table.NextExpiry - stamp;
         if (table.NextExpiry <= table.Time || (left <= 0 && now >= _sweepAt))
         {
             _sweepAt = now + MinInterval;

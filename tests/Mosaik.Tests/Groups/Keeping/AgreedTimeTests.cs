@@ -1,12 +1,13 @@
 using System.Runtime.InteropServices;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Primitives;
 using TimesGroup = Mosaik.Groups.Group<int, Mosaik.Groups.Unit, long[], long>;
 
 namespace Mosaik.Tests.Groups.Keeping;
 
-/// <summary>The time that machines are told: the leader's, the same for all, and never less than before.</summary>
+/// <summary>The time that machines are told: that of a quorum, the same for all, and never less than before.</summary>
 public sealed class AgreedTimeTests : IDisposable
 {
     private const long Hour = 3_600_000;
@@ -23,16 +24,20 @@ public sealed class AgreedTimeTests : IDisposable
 
     [Theory]
     [InlineData(false, false), InlineData(true, true)]
-    public void It_is_the_leaders_and_goes_on_slowly_under_one_whose_clock_is_behind(bool isMajority, bool isRepeatable) => _stored.Run(async () =>
+    public void It_follows_a_quorum_and_advances_slowly_while_the_clocks_are_behind(bool isMajority, bool isRepeatable) => _stored.Run(async () =>
     {
         var options = (isMajority ? Three : new GroupOptions()) with { AgreesOnTime = true, RepeatableCalls = isRepeatable };
         var (hosts, groups) = await StartAsync(options, saves: false);
         var leader = Array.FindIndex(groups, static group => group.IsLeader);
         var follower = groups[(leader + 1) % 3];
         hosts[leader].Clock!.WallOffset = TimeSpan.FromSeconds(20);
+        Assert.InRange(await follower.ExecuteAsync(0) - Now, -100, 0);
+        hosts[(leader + 1) % 3].Clock!.WallOffset = TimeSpan.FromSeconds(20);
+        await World.DelayAsync(6);
         long first = await (isRepeatable ? follower.ExecuteOnceAsync(1) : follower.ExecuteAsync(1));
         Assert.InRange(first - Now, 19_900, 20_000);
 
+        Array.ForEach(hosts, static host => host.Clock!.WallOffset = TimeSpan.Zero);
         Assert.True(await groups[leader].StepDownAsync());
         await World.DelayAsync(10);
         var calls = Enumerable.Range(0, 100).Select(async i =>
@@ -43,7 +48,7 @@ public sealed class AgreedTimeTests : IDisposable
         Assert.All(await Task.WhenAll([.. calls]), time => Assert.InRange(time - first, 8_900, 9_500));
         await World.DelayAsync(200);
         Assert.InRange(await follower.ExecuteAsync(2) - Now, -100, 0);
-        await AssertSameAsync(groups, 102);
+        await AssertSameAsync(groups, 103);
     });
 
     [Theory]
@@ -51,10 +56,11 @@ public sealed class AgreedTimeTests : IDisposable
     public void It_does_not_go_back_after_a_power_cut_of_all_nor_for_a_member_that_comes_late(bool saves) => _stored.Run(async () =>
     {
         var (hosts, groups) = await StartAsync(Three with { RepeatableCalls = true }, saves);
-        var clock = hosts[Array.FindIndex(groups, static group => group.IsLeader)].Clock!;
-        clock.WallOffset = TimeSpan.FromMilliseconds(Hour);
+        Array.ForEach(hosts, static host => host.Clock!.WallOffset = TimeSpan.FromMilliseconds(Hour));
+        await World.DelayAsync(6);
         long first = await groups[0].ExecuteAsync(0);
-        clock.WallOffset = TimeSpan.Zero;
+        Assert.InRange(first - Now, Hour - 100, Hour);
+        Array.ForEach(hosts, static host => host.Clock!.WallOffset = TimeSpan.Zero);
         for (var i = 0; i < 70; i++)
             await groups[0].ExecuteAsync(i);
         await _stored.CutAsync(hosts);
@@ -109,6 +115,39 @@ public sealed class AgreedTimeTests : IDisposable
         Assert.Equal(0x0102, loaded.Time);
         byte[][] wrong = [[], new byte[7], new byte[9], BitConverter.GetBytes(-1L), BitConverter.GetBytes(AgreedClock.MaxTimestamp + 1)];
         Assert.All(wrong, bytes => Assert.Throws<MosaikDecodeException>(() => loaded.Load(bytes, TimeSpan.Zero)));
+    }
+
+    [Fact]
+    public void Neither_a_wrong_clock_at_the_start_nor_a_delayed_sample_nor_isolation_moves_the_time()
+    {
+        var clock = new QuorumClock(Hour);
+        clock.Update(Hour, isVoter: true, [new(0, 0)], voters: 3);
+        Assert.Equal(0, clock.Read(Hour));
+        clock.Update(0, isVoter: true, [new(-Hour, 0), new(-Hour, 0)], voters: 3);
+        Assert.Equal(0, clock.Read(0));
+        clock.Update(Hour, isVoter: true, [], voters: 3);
+        Assert.Equal((0L, (long?)null), (clock.Read(Hour), clock.UpperBound));
+    }
+
+    [Fact]
+    public void A_probe_ignores_unrequested_and_truncated_responses_and_bounds_the_time()
+    {
+        var (probe, response) = (new ClockProbe(), ClockProbe.ResponseOf(long.MinValue));
+        Assert.False(probe.TryAccept(response, TimeSpan.Zero));
+        Assert.True(probe.TakeRequest(0, TimeSpan.Zero));
+        Assert.False(probe.TryAccept(response.AsSpan(..^1), TimeSpan.Zero));
+        Assert.True(probe.TryAccept(response, TimeSpan.FromSeconds(1)));
+        Assert.Equal(new ClockSample(-1000, 0), probe.Sample);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void Only_an_active_feature_level_lets_the_time_rewind(bool isActive)
+    {
+        var (clock, later) = (new AgreedClock { FollowsCalendar = true, MayRewind = isActive }, TimeSpan.FromSeconds(40));
+        clock.Load(BitConverter.GetBytes(Hour), TimeSpan.Zero);
+        clock.Compare(0, TimeSpan.Zero);
+        clock.Advance(clock.NextStamp(40_000, later), later);
+        Assert.Equal(isActive ? 40_000 : Hour + 36_000, clock.Time);
     }
 
     private static async Task AssertSameAsync(TimesGroup[] groups, int count)

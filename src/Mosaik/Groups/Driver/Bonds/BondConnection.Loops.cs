@@ -71,6 +71,7 @@ internal sealed partial class BondConnection
                 if (IsExtended && payload.Span.SequenceEqual(BondMessage.Receipt))
                     _progress.OnProgress();
                 Pulse?.OnPong(payload.Span);
+                _context.Clocks?.OnPong(this, payload.Span[1..]);
                 return true;
             case BondMessage.Departure:
                 HasDeparted = true;

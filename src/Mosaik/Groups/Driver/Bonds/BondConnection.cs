@@ -48,6 +48,7 @@ internal sealed partial class BondConnection
         _peer = peer;
         Number = number;
         Extension = extension;
+        Clock = (extension?.Capabilities & BondExtension.ReportsClock) > 0 ? new ClockProbe() : null;
         _queue = new BondQueue(isExtended: extension is not null);
         Handle = new Bond(this);
         Id = BondSecrets.BondIdOf(link);
@@ -85,6 +86,9 @@ internal sealed partial class BondConnection
 
     /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
     public BondExtension? Extension { get; }
+
+    /// <summary>The state of the sampling of the peer's clock; null if the peer does not report it.</summary>
+    public ClockProbe? Clock { get; }
 
     /// <summary>Whether both ends understand extensions.</summary>
     public bool IsExtended => Extension is not null;

@@ -304,7 +304,7 @@ internal sealed partial class BondManager : IBondOwner
     {
         var capabilities = BondExtension.TrailingTlvs | (_context.RequiresQuorum ? BondExtension.SupportsBootstrapQuorum : 0)
             | BondExtension.Pulses | BondExtension.AnnouncesDeparture | BondExtension.PreVote | BondExtension.Reduction
-            | BondExtension.CapabilitiesOf(_observer.Traits);
+            | BondExtension.CapabilitiesOf(_observer.Traits) | (_context.Clocks is null ? 0 : BondExtension.ReportsClock);
         return IfExtended(new BondExtension(capabilities, _role, _context.Incarnation)
         {
             StartId = _context.StartId,

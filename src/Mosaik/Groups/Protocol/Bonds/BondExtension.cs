@@ -44,6 +44,9 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender applies the quorum rules of a reduced voter set.</summary>
     public const ulong Reduction = 128;
 
+    /// <summary>The sender answers requests for its wall clock. Only groups with an agreed time set this bit.</summary>
+    public const ulong ReportsClock = 256;
+
     private const uint Version = 1;
     private const uint RoleType = 1;
     private const uint IncarnationType = 2;

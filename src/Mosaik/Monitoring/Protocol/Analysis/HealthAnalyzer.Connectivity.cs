@@ -192,6 +192,25 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
+    /// <summary>A node repeats these events every minute while their cause lasts.</summary>
+    private void FindWrongClocks()
+    {
+        foreach (var item in RecentEvents(NodeEventKind.ClockSkewed, OngoingEventAge).Concat(RecentEvents(NodeEventKind.TimeAhead, OngoingEventAge))
+            .DistinctBy(static item => (item.Data.Peer, item.Data.Subject)))
+        {
+            if (item.Data.Peer is not { } peer || !HasRunSince(peer, item))
+                continue;
+            var problem = item.Data.Kind == NodeEventKind.ClockSkewed
+                ? new Problem(
+                    Level.Degraded, $"The clock of {_overview.NameOf(peer)} is skewed.", $"It is {item.Data.Text} the time of the voters.",
+                    "Expiration and schedules ignore this clock, but times that the application reads from it are wrong.", ClockSkewFix)
+                : new Problem(
+                    Level.Degraded, $"The agreed time of {EventFormatter.SubjectOf(_overview, item.Data)} is in the future.",
+                    $"It cannot be set back, because {item.Data.Text}.", "Rows with an absolute lifetime expire early.", "Start and upgrade all members.");
+            _problems.Add(problem with { Since = item.At });
+        }
+    }
+
     private static int CountOf(List<FaultView> faults) => faults.DistinctBy(static fault => fault.Data.Target, StringComparer.Ordinal).Count();
 
     /// <summary>Whether the peer's name is known. That shows it was once a member, because a refused node cannot report its name.</summary>

@@ -50,6 +50,7 @@ internal sealed partial class HealthAnalyzer
             analyzer.FindRollbacks();
             analyzer.FindFlappingLeaders();
             analyzer.FindRejectedNodes();
+            analyzer.FindWrongClocks();
             analyzer.FindQuorumsInOneZone();
             analyzer.FindQuorumsWithoutDisks();
             analyzer.FindFullNodes();

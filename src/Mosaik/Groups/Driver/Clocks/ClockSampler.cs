@@ -1,0 +1,131 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Diagnostics;
+using Mosaik.Discovery.Driver;
+using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Bonds;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver.Clocks;
+
+/// <summary>Samples the clocks of a group's voters for its <see cref="GroupTime"/>, and reports wrong clocks.</summary>
+internal sealed partial class ClockSampler(GroupContext context, IFollowsCalendar? calendar)
+{
+    private const long ReportedSkewMs = 5000;
+
+    private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(250), IdleInterval = TimeSpan.FromSeconds(5);
+
+    // When all clocks jump, this node sees its own jump first.
+    private static readonly TimeSpan ReportAfter = TimeSpan.FromSeconds(3);
+
+    private readonly Lock _lock = new();
+    private volatile bool _hasChanged = true;
+    private TimeSpan _checkedAt;
+    private TimeSpan? _skewedSince;
+    private object? _voters;
+
+    public GroupTime Time { get; } = new(context.Node, calendar is not null);
+
+    public TimeSpan NextDeadline => _checkedAt + IdleInterval;
+
+    /// <summary>Sends the first request before any Raft message, so that a new leader has the samples of the members that elected it.</summary>
+    public void OnBondUp(BondConnection bond)
+    {
+        Probe(bond, QuorumClock.OffsetOf(Time.LocalTime, context.Now));
+        _hasChanged = true;
+    }
+
+    /// <summary>Handles the bytes after the tag of a Pong, on the bond's reader.</summary>
+    public void OnPong(BondConnection bond, ReadOnlySpan<byte> message)
+    {
+        if (message.StartsWith(ClockProbe.Request))
+            Send(bond, ClockProbe.ResponseOf(Time.LocalTime));
+        lock (_lock)
+        {
+            if (bond.Clock?.TryAccept(message, context.Now) != true)
+                return;
+        }
+
+        _hasChanged = true;
+        context.Loop.Wake();
+    }
+
+    /// <summary>Runs in each step of the loop, before any command gets its timestamp.</summary>
+    public void Advance(RaftCore core, in RaftStatus status, ReadOnlySpan<BondConnection> bonds, RaftEffects effects)
+    {
+        if (!_hasChanged && context.Now < _checkedAt + BusyInterval && ReferenceEquals(_voters, status.Voters))
+            return;
+        (_hasChanged, _checkedAt, _voters) = (false, context.Now, status.Voters);
+        var (hasQuorum, needsRewind) = Sample(status, bonds);
+        var skew = Time.LocalTime - Time.WallTime;
+        _skewedSince = hasQuorum && Math.Abs(skew) > ReportedSkewMs ? _skewedSince ?? context.Now : null;
+        if (context.Now - _skewedSince >= ReportAfter && context.Node.ClockWarnings.TryPass(nameof(ClockIsSkewed), out _))
+        {
+            var text = PeerClocks.Describe(TimeSpan.FromMilliseconds(skew));
+            ClockIsSkewed(context.Logger, text, context.GroupId);
+            context.Node.RecordEvent(new NodeEvent(NodeEventKind.ClockSkewed, context.LocalId) { Text = text });
+        }
+
+        if (!needsRewind || !status.IsLeader)
+            return;
+        if (status.ActiveLevel >= AgreedClock.RewindLevel)
+        {
+            calendar?.OnRewindDue();
+        }
+        else if (core.RequestLevel(AgreedClock.RewindLevel, context.Now, effects) is { } obstacle && context.Node.ClockWarnings.TryPass(nameof(TimeIsAhead), out _))
+        {
+            TimeIsAhead(context.Logger, context.GroupId, Time.Current, obstacle.Reason);
+            context.Node.RecordEvent(new NodeEvent(NodeEventKind.TimeAhead, context.LocalId) { Subject = (UniqueId)context.GroupId, Text = obstacle.Reason });
+        }
+    }
+
+    private static void Send(BondConnection bond, byte[] message)
+    {
+        var frame = BondMessage.OfEntry(BondMessage.Pong, message);
+        bond.Send(frame, FrameKind.Message);
+        frame.Release();
+    }
+
+    [LoggerMessage(4440, LogLevel.Warning,
+        "The clock of this node is {Skew} the time of the voters of group {Group:N}, so the group ignores it. Synchronize the clocks with NTP.")]
+    private static partial void ClockIsSkewed(ILogger logger, string skew, GroupId group);
+
+    [LoggerMessage(4441, LogLevel.Warning,
+        "Group {Group:N}: the agreed time {Time:O} is in the future, so rows with an absolute lifetime expire early. It cannot be set back, "
+        + "because {Reason}. Start and upgrade all members.")]
+    private static partial void TimeIsAhead(ILogger logger, GroupId group, DateTimeOffset time, string reason);
+
+    private (bool HasQuorum, bool NeedsRewind) Sample(in RaftStatus status, ReadOnlySpan<BondConnection> bonds)
+    {
+        // Without a voter set, the members that can vote stand in for it.
+        var voters = status.Voters is { Count: > 0 } known ? known : null;
+        var isVoter = voters is null ? context.Options.Role != GroupRole.Learner : status.IsVoter;
+        var (own, present, older) = (QuorumClock.OffsetOf(Time.LocalTime, context.Now), isVoter ? 1 : 0, 0);
+        List<ClockSample> samples = [];
+        foreach (var bond in bonds)
+        {
+            if (!(voters?.Contains(bond.Member) ?? bond.Extension?.Role != GroupRole.Learner))
+                continue;
+            (present, older) = (present + 1, older + (bond.Clock is null ? 1 : 0));
+            if (Probe(bond, own) is { } sample)
+                samples.Add(sample);
+        }
+
+        // Earlier releases do not report their clocks. Waiting for them would keep the time from following any correction.
+        var clocks = (voters?.Count ?? Math.Max(present, context.Safety.VoterCount)) - older;
+        return Time.Update(own, isVoter || clocks == 0, [.. samples], clocks, status.ActiveLevel);
+    }
+
+    private ClockSample? Probe(BondConnection bond, long own)
+    {
+        bool isDue;
+        ClockSample? sample;
+        lock (_lock)
+            (isDue, sample) = (bond.Clock?.TakeRequest(own, context.Now) == true, bond.Clock?.Sample);
+        if (isDue)
+            Send(bond, ClockProbe.Request.ToArray());
+        return sample;
+    }
+}

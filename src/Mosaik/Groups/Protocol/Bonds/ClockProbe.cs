@@ -1,0 +1,46 @@
+using System.Buffers.Binary;
+
+namespace Mosaik.Groups.Protocol.Bonds;
+
+/// <summary>Samples the wall clock of one bonded peer, with one request in flight (docs/protocol/groups.md#agreed-time).</summary>
+internal sealed class ClockProbe
+{
+    private const byte RequestTag = 4, ResponseTag = 5;
+
+    private static readonly TimeSpan AgreeingInterval = TimeSpan.FromSeconds(15), DisagreeingInterval = TimeSpan.FromSeconds(1);
+
+    private TimeSpan? _sentAt;
+    private bool _isInFlight;
+
+    /// <summary>The bytes that follow the tag of a Pong to make it a request.</summary>
+    public static ReadOnlySpan<byte> Request => [RequestTag];
+
+    public ClockSample? Sample { get; private set; }
+
+    public static byte[] ResponseOf(long wall)
+    {
+        var response = new byte[1 + sizeof(long)];
+        response[0] = ResponseTag;
+        BinaryPrimitives.WriteInt64LittleEndian(response.AsSpan(1), wall);
+        return response;
+    }
+
+    /// <summary>Whether to send a request now, given the offset of this node's clock.</summary>
+    public bool TakeRequest(long own, TimeSpan now)
+    {
+        if (_isInFlight || now - _sentAt < (Sample?.Confirms(own) == true ? AgreeingInterval : DisagreeingInterval))
+            return false;
+        (_sentAt, _isInFlight) = (now, true);
+        return true;
+    }
+
+    /// <summary>Returns false unless the bytes answer the request in flight.</summary>
+    public bool TryAccept(ReadOnlySpan<byte> response, TimeSpan now)
+    {
+        if (!_isInFlight || _sentAt is not { } sentAt || response is not [ResponseTag, .. var time] || !BinaryPrimitives.TryReadInt64LittleEndian(time, out var wall))
+            return false;
+        wall = Math.Clamp(wall, 0, AgreedClock.MaxTimestamp);
+        (Sample, _isInFlight) = (new(QuorumClock.OffsetOf(wall, now), QuorumClock.OffsetOf(wall, sentAt)), false);
+        return true;
+    }
+}
