@@ -13,6 +13,7 @@ using Mosaik.Simulation.Groups.Calm;
 using Mosaik.Simulation.Jobs;
 using Mosaik.Simulation.Journal;
 using Mosaik.Simulation.Keeping;
+using Mosaik.Simulation.Migrations;
 using Mosaik.Simulation.Quic;
 using Mosaik.Simulation.Raft;
 using Mosaik.Simulation.Raft.Selection;
@@ -28,7 +29,7 @@ internal static class Worlds
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new TableWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
-            new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ClocksWorldKind(),
+            new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ClocksWorldKind(), new MigrationsWorldKind(),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true),
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, new SelectionWorldKind()];

@@ -9,7 +9,8 @@ namespace Mosaik.Collections;
 /// <remarks>
 /// <para>
 /// The items are copied once per cluster, as soon as no running replica writes to the source any more. A copy that is interrupted resumes.
-/// Until it is complete, reads and writes of the new collection throw <see cref="CollectionOfflineException"/>. The source is never changed.
+/// Until it is complete, reads and writes of the new collection throw <see cref="CollectionOfflineException"/>. The source keeps its
+/// items, and rejects writes from the start of the copy until all replicas have been rolled back.
 /// </para>
 /// <para>The conversion function can run several times and on any replica, so it must have no side effects.</para>
 /// </remarks>
@@ -39,7 +40,7 @@ public sealed class CollectionMigration
     /// </summary>
     internal Func<NetworkCollections, CollectionOptions?, bool, CollectionReader> OpenSource { get; private init; } = null!; // set by From
 
-    /// <summary>Returns an <see cref="IEnumerable{T}"/> of <see cref="ItemType"/> for the source.</summary>
+    /// <summary>Returns an <see cref="IEnumerable{T}"/> of <see cref="ItemType"/> and expiration times for the source.</summary>
     internal Func<CollectionReader, object> Convert { get; private init; } = null!; // set by From
 
     /// <summary>Migrates a map to a new map with the same keys.</summary>
@@ -78,7 +79,7 @@ public sealed class CollectionMigration
     /// a priority queue, and the element or value type otherwise.
     /// </typeparam>
     /// <param name="source">The old collection.</param>
-    /// <param name="convert">Returns the new items for the old collection, in the same order every time.</param>
+    /// <param name="convert">Returns the new items for the old collection.</param>
     /// <param name="configure">Changes the source's options. Null leaves them unchanged.</param>
     /// <returns>The declaration.</returns>
     public static CollectionMigration From<TWriter, TReader, TItem>(
@@ -90,7 +91,16 @@ public sealed class CollectionMigration
     {
         ArgumentNullException.ThrowIfNull(source);
         ArgumentNullException.ThrowIfNull(convert);
-        return new CollectionMigration(source.StoreId, typeof(TItem))
+        return Create(source, reader => convert(reader).Select(static item => (item, default(DateTimeOffset?))), configure);
+    }
+
+    /// <summary>Creates a declaration whose items may have expiration times.</summary>
+    internal static CollectionMigration Create<TWriter, TReader, TItem>(
+        CollectionDefinition<TWriter, TReader> source,
+        Func<TReader, IEnumerable<(TItem, DateTimeOffset?)>> convert,
+        Func<CollectionOptions, CollectionOptions>? configure)
+        where TWriter : TReader
+        where TReader : CollectionReader => new(source.StoreId, typeof(TItem))
         {
             OpenSource = (collections, settings, isWriter) => source.Open(collections, isWriter, own =>
             {
@@ -104,5 +114,4 @@ public sealed class CollectionMigration
             }),
             Convert = reader => convert((TReader)reader),
         };
-    }
 }

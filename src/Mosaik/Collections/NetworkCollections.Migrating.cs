@@ -33,7 +33,9 @@ public sealed partial class NetworkCollections
                 sourceId != baseId, nameof(options.Migration),
                 $"has the collection {store:N} itself as its source, because the names, wire names and formats are equal. Give the new collection a new name");
             var name = StoreId.From($"{store.Name ?? $"{store:S}"}.migration-{Convert.ToHexStringLower(((UniqueId)baseId).Derive((UniqueId)sourceId).AsSpan()[..4])}");
-            var recordOptions = new CollectionOptions(options) { Format = DatumFormat.Postcard, AffectsReadiness = false, AllowEmptyStart = false };
+
+            // A backup of the target does not include the record, so a restore has to bootstrap it.
+            var recordOptions = new CollectionOptions(options) { Format = DatumFormat.Postcard, AffectsReadiness = false, AllowEmptyStart = false, AllowBootstrap = true };
             return new MigrationHandles(source, isWriter ? Register<string>(name, recordOptions) : RegisterReader<string>(name, recordOptions));
         }
         catch

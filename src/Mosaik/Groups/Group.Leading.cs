@@ -10,6 +10,9 @@ public partial class Group<TCommand, TQuery, TResult>
     /// <summary>The clocks of a group with <see cref="GroupOptions.AgreesOnTime"/>.</summary>
     internal GroupTime Time => _instance.Machine.Time ?? throw new InvalidOperationException("The group has no agreed time.");
 
+    /// <inheritdoc cref="RaftStatus.IsSealed"/>
+    internal bool IsSealed => Status.Core.IsSealed;
+
     /// <summary>
     /// Transfers leadership to another member while this node stays in the group. Use it when the node is about to shut
     /// down or can no longer do the leader's work. It takes milliseconds if a successor is available, and at most one
@@ -37,5 +40,20 @@ public partial class Group<TCommand, TQuery, TResult>
             encoded = Array.ConvertAll(encoded, static command => new ReadOnlyMemory<byte>([.. new byte[Protocol.AgreedClock.Length], .. command.Span]));
         var call = Submit(new CommandCall(encoded, encoded.Sum(static command => (long)command.Length), SubmitMode.Execute, Scheduler) { LeaderTerm = term });
         return Traced(call, ObserveAsync([], call, cancellationToken));
+    }
+
+    /// <summary>Asks the leader once to seal the group. Returns what prevents that as a clause, if this node knows it.</summary>
+    internal async ValueTask<string?> RequestSealAsync()
+    {
+        string? obstacle = null;
+        await Loop.InvokeAsync(() => (obstacle = _driver.RequestSeal(isSealed: true)?.Reason) is null).ConfigureAwait(false);
+        return obstacle;
+    }
+
+    /// <inheritdoc cref="Protocol.Raft.Leading.SealRelease.AddHolders"/>
+    internal void AddSealHolders(int delta)
+    {
+        _driver.Context.Seal.AddHolders(delta);
+        Loop.Wake();
     }
 }

@@ -33,7 +33,8 @@ public sealed partial class NetworkCollections
 
         var codec = new RowCodec<TKey, TValue>(store, ValuesOf<TValue>(store, TableKind.Instance.FormatOf(options?.Format, _context.DefaultFormat)));
         var plan = MigrationPlan.Of<KeyValuePair<TKey, TValue>>(
-            row => new TableCommand.Copy(codec.Set(codec.SortKeyOf(row.Key), row.Key, row.Value, default)).Encode(), static _ => new TableCommand.Clear().Encode());
+            row => new TableCommand.Copy(codec.Set(codec.SortKeyOf(row.Key), row.Key, row.Value, default)).Encode(), static _ => new TableCommand.Clear().Encode(),
+            (row, at) => new TableCommand.CopyExpiring(codec.Set(codec.SortKeyOf(row.Key), row.Key, row.Value, RowLifetime.Until(at))).Encode());
         return new(Open(
             TableKind.Instance, store, options, isWriter: true, createCore: null, [typeof(TKey), typeof(TValue)], codec.Values, [KeyRole<TKey>("key")], plan,
             (instance, signature) => new TableMachine(signature, new TableDriver(instance, _context, _logger))));

@@ -1,7 +1,9 @@
 using Mosaik.Collections;
 using Mosaik.Groups;
+using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
+using Mosaik.Testing;
 using Mosaik.Tests.Groups;
 using Mosaik.Tests.Groups.Keeping;
 using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
@@ -205,11 +207,24 @@ public sealed class MigrationTests : IDisposable
     });
 
     [Fact]
-    public void A_write_to_the_source_after_the_copy_is_reported_without_an_outage() => _stored.Run(async () =>
+    public void A_write_to_a_source_that_an_earlier_release_left_unsealed_is_reported_without_an_outage() => _stored.Run(async () =>
     {
         var (hosts, _) = await FirstReleaseAsync();
         var maps = await DeployAsync(hosts, Declared);
         await HasAsync(maps, 10);
+        await ReadyAsync(hosts);
+
+        var source = hosts[0].Node.Collections.Map<string, int>("old", Quorum);
+        foreach (var write in (Task[])[source.SetAsync("a", 1).AsTask(), source.SetAsync("b", 1).AsTask()])
+        {
+            var refusal = await Assert.ThrowsAnyAsync<CollectionOfflineException>(() => write);
+            Assert.Equal((OfflineReason.MigrationPending, true), (refusal.Reason, refusal.IsSafeToRepeat));
+        }
+
+        var record = hosts[0].Node.Collections.Register<string>(RecordOf(hosts[0]).Name, Quorum);
+        await record.WriteAsync($"{record.Value.Value}".Replace(" sealed", "", StringComparison.Ordinal));
+        await (await RollBackAsync(hosts))[0].SetAsync("k1", 1);
+        await HasAsync(maps = await DeployAsync(hosts, Declared), 10);
         await ReadyAsync(hosts);
 
         await hosts[0].Node.Collections.Map<string, int>("old", Quorum).SetAsync("late", 1);
@@ -314,6 +329,74 @@ public sealed class MigrationTests : IDisposable
             await Assert.ThrowsAnyAsync<GroupOfflineException>(async () => await map.Shared.Group.ExecuteAsLeaderAsync([clear], term, default));
         Assert.Equal(7, (await maps[0].GetAsync("k7")).Value);
     });
+
+    [Theory, InlineData(true), InlineData(false)]
+    public void A_mistyped_source_is_refused_until_an_empty_start_is_allowed(bool hasDisks) => _stored.Run(async () =>
+    {
+        var (hosts, _) = await FirstReleaseAsync(hasDisks: hasDisks);
+        var mistyped = Quorum with { Migration = CollectionMigration.FromMap<string, int, string>("odl", static n => $"{n}", static _ => Quorum) };
+
+        var maps = await DeployAsync(hasDisks ? hosts : hosts[..1], mistyped);
+
+        await RefusedAsync(hosts[0], maps[0], hasDisks ? "the data directory has old" : "has a collection with the same types");
+        await HasAsync(await DeployAsync(hosts, mistyped with { AllowEmptyStart = true }), 0);
+    });
+
+    [Theory, InlineData(false, false), InlineData(false, true), InlineData(true, true)]
+    public void A_restored_target_opens_without_its_record(bool restoresSource, bool requiresSource) => _stored.Run(async () =>
+    {
+        var (hosts, old) = await FirstReleaseAsync();
+        var maps = await DeployAsync(hosts, Declared);
+        await HasAsync(maps, 10);
+        await maps[0].SetAsync("more", "x");
+        var (record, peer, random) = (RecordOf(hosts[0]).Id, hosts[0].Node.Local.Id, new SimulationRandom(1));
+        await World.DelayAsync(1);
+        await _stored.CutAsync(hosts);
+        (hosts[1].Disk, hosts[2].Disk) = (_stored.NewDisk(), _stored.NewDisk());
+        foreach (var id in (GroupId[])[maps[0].GroupId, old[0].GroupId, record])
+        {
+            var directory = hosts[0].FolderOf(id);
+            if (id == record || (id == old[0].GroupId && !restoresSource))
+            {
+                directory.List().ToList().ForEach(directory.Delete);
+                continue;
+            }
+
+            var folder = new GroupFolder(directory, id, Assert.IsType<GroupFile>(GroupFile.Read(directory)), voters: 3);
+            var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, random, new SegmentSizes());
+            using var files = journal.Files;
+            folder.StartHistory(journal, isRestore: true, random, World.Time.GetUtcNow());
+            GroupFolder.Recover(journal, peer);
+        }
+
+        var migration = CollectionMigration.FromMap<string, int, string>("old", static n => $"{n}", _ => Quorum with { AllowBootstrap = !requiresSource });
+        for (var start = 0; start < 2; start++)
+        {
+            await HasAsync(await DeployAsync(hosts, Quorum with { AllowBootstrap = false, Migration = migration }), 11, ("more", "x"));
+            await ReadyAsync(hosts);
+        }
+    });
+
+    [Fact]
+    public void Rows_keep_their_expiration_or_are_refused_and_ephemeral_rows_are_not_copied() => _stored.Run(async () =>
+    {
+        var (host, one) = ((await _stored.StartAsync(1))[0], new CollectionOptions { Safety = Safety.Majority(1) });
+        var old = host.Node.Collections.Table<int, int>("old", one);
+        await old.SetAsync(1, 1, TimeSpan.FromMinutes(1));
+        await old.SetAsync(2, 2, RowLifetime.ThisProcess);
+        var options = one with { Migration = TableMigration.From<int, int, KeyValuePair<string, string>>("old", static row => [new($"{row.Key}", "v")], _ => one) };
+
+        await RefusedAsync(host, host.Node.Collections.Map<string, string>("map", options), "the conversion has failed");
+        Assert.Equal(1, old.Shared.Group.When.Status.Current.Core.ActiveLevel);
+        var table = host.Node.Collections.Table<string, string>("table", options);
+        await World.WithinAsync(table.When.Online().WaitAsync(), 30);
+
+        Assert.Equal(old.Find(1)?.ExpiresAt, Assert.Single(table).ExpiresAt);
+        await World.UntilAsync(() => table.IsEmpty, 60, "the copied row expires");
+    });
+
+    private static (GroupId Id, string Name) RecordOf(Host host) => host.Node.Groups.Drivers.Select(static group => (group.GroupId, Name: group.Context.Metadata.Name ?? ""))
+        .Single(static group => group.Name.Contains(".migration-", StringComparison.Ordinal));
 
     private static CollectionMigration From(Func<int, string> convert) => CollectionMigration.FromMap<string, int, string>("old", convert, static _ => Quorum);
 

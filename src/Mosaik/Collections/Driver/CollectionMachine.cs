@@ -24,7 +24,7 @@ internal sealed class CollectionMachine(
 
     public long StateBytes => replica.Core.HeapBytes;
 
-    public int MaxFeatureLevel => 1;
+    public int MaxFeatureLevel => 2;
 
     /// <inheritdoc/>
     public IStateSync StateSync => sync;
@@ -59,6 +59,9 @@ internal sealed class CollectionMachine(
 
     /// <inheritdoc/>
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var variant, ..] && variant == replica.Core.SnapshotVariant;
+
+    /// <inheritdoc/>
+    public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => 1; // level 2 adds only the seal
 
     /// <inheritdoc/>
     public Unit Query(Unit query) => query; // readers use the published state

@@ -104,6 +104,11 @@ internal static partial class CollectionsLog
         + "old collection, apply its writes to the new one, and set IgnoreLateWrites. Until then, a replica that restarts is not ready.")]
     public static partial void LateWrites(ILogger logger, StoreId store, StoreId source);
 
+    [LoggerMessage(5401, LogLevel.Warning,
+        "Collection {Store:N}: its source {Source:N} has no quorum and cannot be sealed, so the writes of a disconnected replica are not copied. "
+        + "Make sure that all replicas of the old release have stopped.")]
+    public static partial void SourceNotSealed(ILogger logger, StoreId store, StoreId source);
+
     [LoggerMessage(5034, LogLevel.Debug, "Collection {Store:N}: a step of the migration from {Source:N} was interrupted, and is repeated.")]
     public static partial void MigrationInterrupted(ILogger logger, Exception error, StoreId store, StoreId source);
 }

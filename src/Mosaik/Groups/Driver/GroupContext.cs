@@ -6,6 +6,7 @@ using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -51,6 +52,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     /// <summary>Samples the voters' clocks; null if the group has no agreed time. Set before the loop starts.</summary>
     public ClockSampler? Clocks { get; set; }
+
+    public SealRelease Seal { get; } = new();
 
     public GroupOptions Options { get; } = options;
 

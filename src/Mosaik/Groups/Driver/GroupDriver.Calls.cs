@@ -34,6 +34,9 @@ internal sealed partial class GroupDriver
     /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestLevel"/>
     public LevelObstacle? RequestLevel(int level) => IsStalled || _context.IsSuspended ? null : _core.RequestLevel(level, _context.Now, _batches.Current);
 
+    /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestSeal"/>
+    public LevelObstacle? RequestSeal(bool isSealed) => IsStalled || _context.IsSuspended ? null : _core.RequestSeal(isSealed, _context.Now, _batches.Current);
+
     /// <summary>Starts a strong query.</summary>
     public void SubmitQuery(StrongQueryCall call)
     {

@@ -234,6 +234,8 @@ internal sealed partial class GroupDriver : IBondObserver
 
         Calls.ShareWith(_bonds.All.Length);
         _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Current);
+        if (_context.Seal.TakeRequest(_core.IsSealed, _context.Now))
+            RequestSeal(isSealed: false);
         PollLeaderActivity();
         _bonds.Advance();
         _membership.Advance(_core, _bonds);
@@ -368,6 +370,8 @@ internal sealed partial class GroupDriver : IBondObserver
             next = traces;
         if (_context.Clocks?.NextDeadline is { } clocks && clocks < next)
             next = clocks;
+        if (_context.Seal.NextDeadline is var seal && seal < next)
+            next = seal;
 
         // A later deadline needs no timer: the next heartbeat wakes the loop if that deadline still applies.
         if (_core.QuiescenceDeadline is var quiescence && quiescence < next && quiescence <= _context.Now + _parts.Settings.HeartbeatInterval)

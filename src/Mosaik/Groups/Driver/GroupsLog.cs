@@ -166,6 +166,9 @@ internal static partial class GroupsLog
     [LoggerMessage(4322, LogLevel.Error, "Group {Group:N} is offline on this node, because {Reason}.")]
     public static partial void LevelUnsupported(ILogger logger, GroupId group, string reason);
 
+    [LoggerMessage(4442, LogLevel.Information, "Group {Group:N} is {State} from log index {Index}.")]
+    public static partial void SealChanged(ILogger logger, GroupId group, string state, LogIndex index);
+
     [LoggerMessage(4232, LogLevel.Warning,
         "Group {Group:N}: this voter leaves after {Time} without having been replaced. The group loses its quorum if more voters stop. " +
         "Stop replicas only when their replacements are ready, or raise ShutdownTimeout.")]

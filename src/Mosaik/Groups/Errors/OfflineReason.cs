@@ -50,6 +50,6 @@ public enum OfflineReason
     /// </summary>
     UpgradePending,
 
-    /// <summary>The collection is still being migrated from an earlier one. The message says what the migration is waiting for.</summary>
+    /// <summary>The collection is still being migrated from an earlier one, or is the sealed source of a migration.</summary>
     MigrationPending,
 }

@@ -34,7 +34,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     private SessionCore<Call> Calls => field ??= new(Fail);
 
     /// <summary>Calls time out only in this state, and not while they wait behind batches that commit.</summary>
-    private bool IsStalled => !Group.IsOnline || (IsSending && (_isRetrying || Group.When.Status.Current.Core.Term != _sentIn));
+    private bool IsStalled => !Group.IsOnline || Group.IsSealed || (IsSending && (_isRetrying || Group.When.Status.Current.Core.Term != _sentIn));
 
     /// <summary>Returns null if the transaction was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
     /// <remarks><paramref name="discarded"/> is the value of <see cref="TableDriver.Discarded"/> from before the transaction's reads.</remarks>

@@ -16,6 +16,7 @@ namespace Mosaik.Tables.Protocol;
 [DerivedTypeShape(typeof(Copy), Tag = 4)]
 [DerivedTypeShape(typeof(Clear), Tag = 5)]
 [DerivedTypeShape(typeof(ExpireRows), Tag = FirstTagOfLevel2)]
+[DerivedTypeShape(typeof(CopyExpiring), Tag = 7)]
 internal abstract partial record TableCommand
 {
     public const int FirstTagOfLevel2 = 6;
@@ -27,6 +28,7 @@ internal abstract partial record TableCommand
             Batch batch => batch.Number.Session != 0 && batch.Proposals.Length <= TableLimits.BatchProposals
                 && Array.TrueForAll(batch.Proposals, static proposal => proposal.IsValid()),
             Copy copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Unlimited } && copy.Write.IsValid(),
+            CopyExpiring copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Until } && copy.Write.IsValid(),
             ExpireRows expire => expire.Rows.Length <= TableLimits.TransactionRows,
             _ => true,
         } ? command : null;
@@ -53,4 +55,7 @@ internal abstract partial record TableCommand
 
     /// <summary>Expires rows before their stored time, unless they have changed. It needs feature level 2.</summary>
     internal sealed record ExpireRows(ReadCondition[] Rows) : TableCommand;
+
+    /// <summary>Adds a row with an expiration time for a migration. It needs feature level 2.</summary>
+    internal sealed record CopyExpiring(RowWrite Write) : TableCommand;
 }

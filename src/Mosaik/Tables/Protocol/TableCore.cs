@@ -89,6 +89,9 @@ internal sealed partial class TableCore(TableLimits limits)
             case TableCommand.Copy copy:
                 Commit(new Proposal([], [copy.Write]), session: 0);
                 break;
+            case TableCommand.CopyExpiring expiring:
+                Commit(new Proposal([], [expiring.Write]), session: 0);
+                break;
             case TableCommand.Clear:
                 for (; Count > 0; TrimTombstones()) // a full heap has no room for a tombstone of every row
                     Store(TombstoneOf(_rows[0], TableChangeKind.Removed, NextRevision()));

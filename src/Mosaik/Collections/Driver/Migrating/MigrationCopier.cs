@@ -11,6 +11,9 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     private const int BatchItems = 4096;
     private const int BatchBytes = 1 << 20;
 
+    /// <summary>Whether the target's history starts with a restore or a recovery.</summary>
+    public bool IsTargetRestored => target.Group.When.Status.Current.Core.History is { RecoveryTerm.IsZero: false };
+
     /// <summary>Converts the current items of the source into commands for the target.</summary>
     /// <exception cref="MigrationFailure">The conversion has failed.</exception>
     public List<byte[]> Convert(CollectionReader source)
@@ -41,16 +44,28 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         if (!await IsLeaderInTermAsync(term, stop).ConfigureAwait(false) || (record is { IsComplete: true } && target.State.Revision >= record.TargetRevision))
             return null;
         await source.CatchUpAsync(stop).ConfigureAwait(false);
+        var isSealed = source.Shared.Group.IsSealed; // read before the state, which then has all writes before the seal
         var state = source.State;
         if (record is not { IsComplete: false } && target.State.Items.Count > 0)
         {
-            if (state.Items.Count > 0)
-                throw new MigrationFailure("both collections have items, and a migration needs an empty target; migrate to a new name, or remove the declaration");
-            await CompleteWithoutCopyAsync(state, register, seen, stop).ConfigureAwait(false);
+            // A sealed source has no late writes. Each copied item is one revision, so a backup from the middle of the copy has too few.
+            var isCopy = IsTargetRestored && record is null && isSealed && target.State.Revision >= (ulong)Convert(source).Count;
+            if (state.Items.Count > 0 && !isCopy && !(IsTargetRestored && target.Options.IgnoreLateWrites))
+            {
+                throw new MigrationFailure("both collections have items, and a migration needs an empty target; migrate to a new name, "
+                    + (IsTargetRestored ? "or set IgnoreLateWrites to keep the restored collection as it is" : "or remove the declaration"));
+            }
+
+            await CompleteWithoutCopyAsync(state, isCopy, register, seen, stop).ConfigureAwait(false);
             return null;
         }
 
-        var (commands, digest) = (Convert(source), MigrationPlan.DigestOf(state));
+        if (!isSealed && MigrationSource.CanBeSealed(source))
+            return null;
+        var commands = Convert(source);
+        if (target.Custom is IFeatureLevels<byte[]> levels && commands.Count > 0)
+            await target.Group.ActivateFeatureLevelAsync(commands.Max(command => levels.GetFeatureLevel(command, CommandCodec.Instance)), stop).ConfigureAwait(false);
+        var digest = MigrationPlan.DigestOf(commands);
         var copied = record is { IsComplete: false } ? record.Digest : MigrationRecord.NoDigest;
 
         // The claim keeps earlier leaders from completing. The check after it keeps this node from overriding the claim of a later one.
@@ -69,7 +84,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         }
 
         await WriteAsync(commands, term, stop).ConfigureAwait(false);
-        var complete = new MigrationRecord(IsComplete: true, term.Value, digest, state.Revision, target.State.Revision);
+        var complete = new MigrationRecord(IsComplete: true, term.Value, MigrationPlan.DigestOf(state), state.Revision, target.State.Revision) { IsFenced = isSealed };
         await source.CatchUpAsync(stop).ConfigureAwait(false);
         return source.State.HasItemsOf(state) && await TryRecordAsync(complete).ConfigureAwait(false) ? commands.Count : null;
 
@@ -88,14 +103,14 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         if (seen.HasValue && MigrationRecord.Parse(seen.Value).IsComplete)
             return;
         await source.CatchUpAsync(stop).ConfigureAwait(false);
-        await CompleteWithoutCopyAsync(source.State, register, seen, stop).ConfigureAwait(false);
+        await CompleteWithoutCopyAsync(source.State, isCopy: false, register, seen, stop).ConfigureAwait(false);
     }
 
-    /// <summary>Keeps the target as it is. If the source has items, nothing is known about them, so they count as late writes.</summary>
-    private async Task CompleteWithoutCopyAsync(CollectionState source, Register<string> register, Optional<string> seen, CancellationToken stop)
+    /// <summary>Keeps the target as it is. Unless it is known to be a copy of the source, the source's items count as late writes.</summary>
+    private async Task CompleteWithoutCopyAsync(CollectionState source, bool isCopy, Register<string> register, Optional<string> seen, CancellationToken stop)
     {
-        var digest = source.Items.Count == 0 ? MigrationPlan.DigestOf(source) : MigrationRecord.NoDigest;
-        var record = new MigrationRecord(IsComplete: true, Term: 0, digest, source.Revision, target.State.Revision);
+        var digest = isCopy || source.Items.Count == 0 ? MigrationPlan.DigestOf(source) : MigrationRecord.NoDigest;
+        var record = new MigrationRecord(IsComplete: true, Term: 0, digest, source.Revision, target.State.Revision) { IsFenced = isCopy };
         await register.CompareExchangeAsync(seen, record.Encode(), stop).ConfigureAwait(false);
     }
 
@@ -109,7 +124,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     {
         if (target.State.Items.Count == 0)
             return;
-        var clear = plan.Clear ?? throw new MigrationFailure("the source has changed since the value was written, and it can be written only once; migrate to a new name");
+        var clear = plan.Clear ?? throw new MigrationFailure("the converted value has changed since it was written, and it can be written only once; migrate to a new name");
         await target.Group.ExecuteAsLeaderAsync([clear(default)], term, stop).ConfigureAwait(false);
     }
 
@@ -124,6 +139,6 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         }
 
         if (target.State.Items.Count != commands.Count)
-            throw new MigrationFailure("the conversion returned other items than in an earlier attempt; make it deterministic, and migrate to a new name");
+            throw new MigrationFailure("another program has written to the new collection during the copy; migrate to a new name");
     }
 }

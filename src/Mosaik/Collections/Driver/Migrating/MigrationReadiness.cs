@@ -10,7 +10,7 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// </summary>
 internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessComponent
 {
-    private volatile MigrationStep _step = MigrationStep.AwaitSource;
+    private volatile MigrationStep _step = MigrationStep.Verify;
     private volatile string? _warning;
     private volatile bool _hasSettled;
 
@@ -24,6 +24,9 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
 
     /// <summary>What needs attention although the target is in use, as a clause.</summary>
     public string? Warning { get => _warning; set => _warning = value; }
+
+    /// <summary>Stops waiting for the source and the record.</summary>
+    public void Settle() => _hasSettled = true;
 
     public ComponentReadiness Check(ReadinessContext node)
     {
@@ -40,6 +43,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
             MigrationStep.AwaitSource => source,
             MigrationStep.AwaitRecord => record,
             MigrationStep.AwaitTarget => CheckDependency(target, "the new collection", node),
+            MigrationStep.Verify => ComponentReadiness.NotReady($"is not complete: {gate.Reason}"),
             MigrationStep.Open => worst,
             _ => new ComponentReadiness(ComponentState.AwaitingReplicas, $"is not complete: {gate.Reason}"),
         };

@@ -27,6 +27,7 @@ internal sealed class Migrator : IAsyncDisposable
 
     private readonly CollectionInstance _target;
     private readonly MigrationCopier _copier;
+    private readonly MigrationSource _source;
     private readonly MigrationReadiness _readiness;
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
@@ -44,6 +45,7 @@ internal sealed class Migrator : IAsyncDisposable
     {
         (_target, _initialHandles, _handles, _copier, _context, _logger) = (target, handles, handles, copier, context, logger);
         (_tasks, _startedAt) = (new TaskSet(context.Scheduler), context.Now);
+        _source = new MigrationSource(handles.Source, context) { HoldsSeal = true };
         _readiness = new MigrationReadiness(target, handles, Gate);
         context.Discovery.Driver.Readiness.Add(_readiness);
         _tasks.Start(RunAsync);
@@ -71,6 +73,7 @@ internal sealed class Migrator : IAsyncDisposable
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
         await _handles.DisposeAsync().ConfigureAwait(false);
         await _initialHandles.DisposeAsync().ConfigureAwait(false);
+        _source.HoldsSeal = false;
         _stop.Dispose();
     }
 
@@ -82,6 +85,7 @@ internal sealed class Migrator : IAsyncDisposable
             while (_target.Group.State != Groups.GroupState.Terminated)
             {
                 await TryAdvanceAsync().ConfigureAwait(false);
+                _source.HoldsSeal = _readiness.Step != MigrationStep.Refuse; // a stopped migration must not block the old release
                 await pause.WaitAsync(_readiness.Step >= MigrationStep.Refuse ? IdlePoll : BusyPoll, _stop.Token).ConfigureAwait(false);
             }
         }
@@ -108,7 +112,7 @@ internal sealed class Migrator : IAsyncDisposable
         {
             Refuse("the register with its progress was overwritten; remove the declaration if the migration was complete, or migrate to a new name", error);
         }
-        catch (Exception error) when (error is MosaikException or ObjectDisposedException)
+        catch (Exception error) when (error is MosaikException or IOException or UnauthorizedAccessException or ObjectDisposedException)
         {
             CollectionsLog.MigrationInterrupted(_logger, error, _target.StoreId, Source);
         }
@@ -116,10 +120,16 @@ internal sealed class Migrator : IAsyncDisposable
 
     private async Task AdvanceAsync(MigrationHandles handles)
     {
+        var (wasSealed, isRecordCurrent) = (_source.IsSealed, handles.Record.Shared.Group.When.Status.Current.Core.IsSettled);
         var record = handles.ReadRecord();
         var hasLateWrites = record is { IsComplete: true } ? await CompareAsync(handles.Source, record).ConfigureAwait(false) : null;
+
+        // A seal counts only if it precedes the comparison, and if catching up has not removed it.
+        var isSealed = wasSealed && _source.IsSealed;
         if (Gate.IsOpen)
         {
+            if (record is { IsFenced: true } && !isSealed && _target.Group.IsOnline)
+                await handles.Source.Shared.Group.RequestSealAsync().ConfigureAwait(false);
             if (hasLateWrites is true && _readiness.Warning is null)
                 CollectionsLog.LateWrites(_logger, _target.StoreId, Source);
             _readiness.Warning = hasLateWrites is true ? LateWrites : null;
@@ -134,15 +144,21 @@ internal sealed class Migrator : IAsyncDisposable
             return;
         }
 
-        var oldWriters = handles.FindWritersWithoutMigration(handles.Source.Shared, _context, includesUnbonded: _context.Now - _startedAt < BondingTime);
+        var oldWriters = isSealed ? [] : handles.FindWritersWithoutMigration(handles.Source.Shared, _context, includesUnbonded: _context.Now - _startedAt < BondingTime);
         var newWriters = handles.FindWritersWithoutMigration(_target, _context, includesUnbonded: false);
         _newWriterSince = newWriters.ToDictionary(static peer => peer, peer => _newWriterSince.GetValueOrDefault(peer, _context.Now));
+        if (record is null && oldWriters.Count == 0 && await IsSourceMistypedAsync().ConfigureAwait(false))
+            return;
+        var isRestoredAlone = _copier.IsTargetRestored && _target.Group.IsOnline && isRecordCurrent
+            && !handles.Source.Shared.Options.AllowBootstrap && _context.Now - _startedAt >= BondingTime && _source.IsAbsent;
         var step = new MigrationRule
         {
             Record = record,
             IsRecordOnline = handles.Record.When.Online().IsMet,
             IsSourceOnline = handles.Source.When.Online().IsMet,
             HasLateWrites = hasLateWrites,
+            NeedsSeal = !isSealed && MigrationSource.CanBeSealed(handles.Source),
+            IsRestoredAlone = isRestoredAlone,
             IsTargetOnline = _target.Group.IsOnline,
             LeadsTarget = _target.Group.IsLeader && handles.Record is Register<string>,
             TargetRevision = _target.State.Revision,
@@ -152,11 +168,31 @@ internal sealed class Migrator : IAsyncDisposable
             AreNewWritersRecent = _newWriterSince.Values.All(since => _context.Now - since < AnnouncingTime),
         }.Next();
         await ExecuteStepAsync(step, handles, [.. oldWriters.Union(newWriters)]).ConfigureAwait(false);
+        if (isRestoredAlone && Gate.IsOpen)
+            _readiness.Settle();
+    }
+
+    private async Task<bool> IsSourceMistypedAsync()
+    {
+        if (_target.Options.AllowEmptyStart || _target.State.Items.Count > 0 || await _source.FindIntendedAsync().ConfigureAwait(false) is not { } other)
+            return false;
+
+        // The application may be about to open the other collection.
+        if (_context.Now - _startedAt < AnnouncingTime)
+        {
+            Hold(MigrationStep.Verify, $"this node is looking for its source {Source:N}");
+            return true;
+        }
+
+        Refuse(
+            $"its source {Source:N} was never written, but {other} with the same types; correct the name or the secret of the source, or set "
+            + "AllowEmptyStart on the new collection", null);
+        return true;
     }
 
     private async Task ExecuteStepAsync(MigrationStep step, MigrationHandles handles, List<PeerId> writersWithoutMigration)
     {
-        if (step is MigrationStep.AwaitRollout or MigrationStep.Copy && _lastConversion is (var tried, HasFailed: true) && handles.Source.State.HasItemsOf(tried))
+        if (step is MigrationStep.AwaitRollout or MigrationStep.Seal or MigrationStep.Copy && _lastConversion is (var tried, HasFailed: true) && handles.Source.State.HasItemsOf(tried))
             return; // the same data would fail in the same way
         switch (step)
         {
@@ -176,7 +212,18 @@ internal sealed class Migrator : IAsyncDisposable
                     CollectionsLog.MigrationWaits(_logger, _target.StoreId, reason);
                 Hold(step, reason);
                 break;
+            case MigrationStep.Seal:
+                if (handles.ReadRecord() is null)
+                    DryRun(handles.Source); // a faulty function must not activate a feature level
+                var obstacle = await handles.Source.Shared.Group.RequestSealAsync().ConfigureAwait(false);
+                var sealing = $"its source {Source:N} has to be sealed first, {(obstacle is null ? "which needs a leader and a complete voter set" : $"but {obstacle}")}";
+                if (Gate.Reason != sealing)
+                    CollectionsLog.MigrationWaits(_logger, _target.StoreId, sealing);
+                Hold(step, sealing);
+                break;
             case MigrationStep.Copy:
+                if (_readiness.Step != step && !MigrationSource.CanBeSealed(handles.Source))
+                    CollectionsLog.SourceNotSealed(_logger, _target.StoreId, Source);
                 var copying = $"this node is copying it from {Source:N}";
                 if (_readiness.Step != step)
                     CollectionsLog.MigrationWaits(_logger, _target.StoreId, copying);
@@ -217,7 +264,7 @@ internal sealed class Migrator : IAsyncDisposable
         }
 
         var state = source.Shared.State;
-        if (_lastComparison is not { } last || (source.When.Online().IsMet && !state.HasItemsOf(last.Source)))
+        if (_lastComparison is not { } last || ((source.When.Online().IsMet || _source.IsSealed) && !state.HasItemsOf(last.Source)))
             _lastComparison = last = (state, record, MigrationHandles.HasChanged(state, record));
         return last.HasChanged;
     }

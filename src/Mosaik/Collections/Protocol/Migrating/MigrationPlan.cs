@@ -5,28 +5,34 @@ namespace Mosaik.Collections.Protocol.Migrating;
 
 /// <summary>How a migration writes to one kind of collection.</summary>
 /// <param name="ItemType">The type of its items.</param>
-/// <param name="Encode">Turns a sequence of that type into one command per item.</param>
+/// <param name="Encode">Turns a sequence of such items, each with its expiration time, into one command per item.</param>
 /// <param name="Clear">The command that removes all items; null if the kind has none.</param>
 internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byte[]>> Encode, Func<Groups.Unit, byte[]>? Clear)
 {
     /// <summary>Whether equal items collapse into one without a loss, as in a set.</summary>
     public bool IgnoresDuplicates { get; init; }
 
-    public static MigrationPlan Of<TItem>(Func<TItem, byte[]> add, Func<Groups.Unit, byte[]>? clear) =>
-        new(typeof(TItem), items => ((IEnumerable<TItem>)items).Select(add), clear);
+    public static MigrationPlan Of<TItem>(Func<TItem, byte[]> add, Func<Groups.Unit, byte[]>? clear, Func<TItem, DateTimeOffset, byte[]>? addExpiring = null) => new(
+        typeof(TItem),
+        items => ((IEnumerable<(TItem Item, DateTimeOffset? ExpiresAt)>)items).Select(row => row.ExpiresAt is not { } at ? add(row.Item)
+            : addExpiring?.Invoke(row.Item, at) ?? throw new InvalidOperationException("A row has a time to live, which only a table can keep.")),
+        clear);
 
     /// <summary>A digest of the content, which unlike the revision does not change in an election.</summary>
     public static string DigestOf(CollectionState state)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        Span<byte> length = stackalloc byte[sizeof(int)];
         foreach (var item in state.Items)
-        {
-            BinaryPrimitives.WriteInt32LittleEndian(length, item.Bytes.Length);
-            hash.AppendData(length);
-            hash.AppendData(item.Bytes);
-        }
+            Append(hash, item.Bytes);
+        return Convert.ToHexStringLower(hash.GetHashAndReset(), 0, 16);
+    }
 
+    /// <summary>A digest of the output of a conversion, including its order.</summary>
+    public static string DigestOf(List<byte[]> commands)
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        foreach (var command in commands)
+            Append(hash, command);
         return Convert.ToHexStringLower(hash.GetHashAndReset(), 0, 16);
     }
 
@@ -56,5 +62,13 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
         }
 
         return commands;
+    }
+
+    private static void Append(IncrementalHash hash, ReadOnlySpan<byte> bytes)
+    {
+        Span<byte> length = stackalloc byte[sizeof(int)];
+        BinaryPrimitives.WriteInt32LittleEndian(length, bytes.Length);
+        hash.AppendData(length);
+        hash.AppendData(bytes);
     }
 }

@@ -6,6 +6,9 @@ internal enum MigrationStep
     /// <summary>The source is not online, or has not been confirmed as current.</summary>
     AwaitSource,
 
+    /// <summary>The source may be mistyped, so a rolling update must not continue yet.</summary>
+    Verify,
+
     /// <summary>The register with the record is not online.</summary>
     AwaitRecord,
 
@@ -17,6 +20,9 @@ internal enum MigrationStep
 
     /// <summary>Another node leads the target and copies the items.</summary>
     AwaitLeader,
+
+    /// <summary>This node asks for the source to be sealed.</summary>
+    Seal,
 
     /// <summary>This node leads the target and copies the items.</summary>
     Copy,
@@ -41,6 +47,12 @@ internal sealed record MigrationRule
     /// <summary>Whether the source differs from what was copied; null until a linearizable read has followed the completion.</summary>
     public bool? HasLateWrites { get; init; }
 
+    /// <summary>Whether the source could be sealed, and is not.</summary>
+    public bool NeedsSeal { get; init; }
+
+    /// <summary>Whether the target comes from a backup, and its source neither exists nor may be bootstrapped.</summary>
+    public bool IsRestoredAlone { get; init; }
+
     public bool IsTargetOnline { get; init; }
 
     public bool LeadsTarget { get; init; }
@@ -60,6 +72,9 @@ internal sealed record MigrationRule
 
     private bool IsTargetInUse => HasNewWriters && !AreNewWritersRecent;
 
+    // The copier refuses or adopts a target with items of its own, and needs no seal for that.
+    private MigrationStep CopyStep => NeedsSeal && (IsTargetEmpty || Record is { IsComplete: false }) ? MigrationStep.Seal : MigrationStep.Copy;
+
     public MigrationStep Next()
     {
         if (Record is { IsComplete: true })
@@ -68,11 +83,13 @@ internal sealed record MigrationRule
         // A rollback from the release that has removed the declaration: the record has no quorum, and the target is in use.
         if (!IsRecordOnline && IsTargetInUse && IsTargetOnline && !IsTargetEmpty)
             return MigrationStep.Open;
+        if (Record is null && IsRestoredAlone && !IsTargetEmpty)
+            return MigrationStep.Open;
         return !IsSourceOnline ? MigrationStep.AwaitSource
             : HasOldWriters || HasNewWriters ? MigrationStep.AwaitRollout
             : !IsRecordOnline ? MigrationStep.AwaitRecord
             : !IsTargetOnline ? MigrationStep.AwaitTarget
-            : LeadsTarget ? MigrationStep.Copy
+            : LeadsTarget ? CopyStep
             : MigrationStep.AwaitLeader;
     }
 
@@ -83,7 +100,13 @@ internal sealed record MigrationRule
 
         // A leader that lacks the items leads a new group: the directories of the first one were deleted.
         if (TargetRevision < record.TargetRevision)
-            return LeadsTarget && IsTargetOnline && IsSourceOnline && !HasOldWriters ? MigrationStep.Copy : MigrationStep.AwaitTarget;
-        return HasLateWrites is false || IsTargetInUse ? MigrationStep.Open : MigrationStep.AwaitSource;
+            return LeadsTarget && IsTargetOnline && IsSourceOnline && !HasOldWriters ? CopyStep : MigrationStep.AwaitTarget;
+
+        // After a rollback, the old release keeps its source until the target has a quorum that can take over.
+        return IsTargetInUse || IsRestoredAlone ? MigrationStep.Open
+            : HasLateWrites is null ? MigrationStep.AwaitSource
+            : !(record.IsFenced && NeedsSeal) ? MigrationStep.Open
+            : IsTargetOnline ? MigrationStep.Seal
+            : MigrationStep.AwaitTarget;
     }
 }

@@ -76,6 +76,13 @@ internal sealed class PeerDefinitions
         return found;
     }
 
+    /// <summary>Returns the peers' groups with a kind and types, whatever their names are.</summary>
+    public List<GroupSighting> FindByDescription(string description)
+    {
+        lock (_lock)
+            return [.. _peers.Values.SelectMany(static peer => peer.Groups).SelectMany(static family => family).Where(group => group.Description == description)];
+    }
+
     /// <summary>The cluster ids of each peer that announces some.</summary>
     public List<List<Guid>> ClusterIds()
     {

@@ -58,6 +58,9 @@ internal sealed class RaftEventLog(GroupContext context)
             case RaftEvent.WaitsForKnownPeers e:
                 StorageLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.Missing.Select(static p => p.ToString("N", null)));
                 break;
+            case RaftEvent.SealChanged e:
+                GroupsLog.SealChanged(logger, group, e.IsSealed ? "sealed for a migration, and rejects writes" : "unsealed, and accepts writes again", e.Index);
+                break;
             case RaftEvent.LevelActivated e:
                 GroupsLog.LevelActivated(logger, group, e.Level, e.Index);
                 break;

@@ -49,11 +49,11 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     public bool HasWork => CanResumeCommands || (_queries.Count > 0 && HasLeader);
 
     /// <summary>Whether a call without a timeout waits for a leader, so that the calls after it must not wait for its place in the queue.</summary>
-    public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.IsMinority);
+    public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.IsMinority || _core.IsSealed);
 
     private bool HasLeader => _core.Online && !_core.HoldsCalls;
 
-    private bool CanResumeCommands => _commands.Count > 0 && _submitted == 0 && HasLeader && HasAppliedEarlierTerms
+    private bool CanResumeCommands => !_core.IsSealed && _commands.Count > 0 && _submitted == 0 && HasLeader && HasAppliedEarlierTerms
         && (_inDoubt == 0 || IsSameLeaderAlive || _core.SurvivorsOf(_submittedIn) is not null);
 
     // A deduplicated call that survived its leader is then known to be applied. Sent earlier, its retry could arrive after its id was evicted.
@@ -76,6 +76,8 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     public void Submit(RetriedCall call, TimeSpan now, RaftEffects effects)
     {
         call.Number = ++_lastNumber;
+        if (_core.IsSealed)
+            call.Failure = call.Failure with { Reason = OfflineReason.MigrationPending };
         if (_commands.Count > 0 || (_submitted > 0 && _core.Term != _submittedIn))
             Hold(_commands, call, _stalledSince ??= now, now);
         else

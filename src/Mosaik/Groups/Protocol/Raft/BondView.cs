@@ -52,6 +52,9 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <summary>Whether the peer led until its port closed or a quorum stopped hearing it, and has sent nothing since.</summary>
     public bool IsFailedLeader { get; set; }
 
+    /// <summary>When the peer last agreed to unseal the group.</summary>
+    public TimeSpan? UnsealRequestedAt { get; set; }
+
     /// <summary>The peer's voter count and zone.</summary>
     public MemberProfile Profile { get; init; }
 

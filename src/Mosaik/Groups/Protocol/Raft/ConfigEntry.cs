@@ -12,6 +12,9 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <param name="VoterSet">The complete voter set from this entry onward.</param>
 internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject, VoterSet VoterSet)
 {
+    /// <summary>The feature level that a seal needs.</summary>
+    public const int SealLevel = 2;
+
     private const int CommandBlockBytes = 32 * 1024;
 
     // This is an operation of the kind ConfigChange, so that a version without resizing rejects the entry. That version would skip an unknown kind
@@ -22,6 +25,9 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     private const byte LevelOperation = 3;
     private const int LevelPrefixBytes = 3;
 
+    // This operation takes the place of LevelOperation while the group is sealed.
+    private const byte SealedOperation = 4;
+
     private static readonly ReadOnlyMemory<byte> NoOpEntry = new byte[] { (byte)EntryKind.NoOp };
 
     public static ReadOnlyMemory<byte> NoOp => NoOpEntry;
@@ -29,15 +35,18 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     /// <summary>The feature level from this entry onward. Every later entry repeats it, so that snapshots contain it.</summary>
     public int Level { get; init; } = 1;
 
+    /// <summary>Whether the leader appends no command of an application after this entry. Later entries repeat it, like the level.</summary>
+    public bool IsSealed { get; init; }
+
     /// <summary>Creates the entry that makes one survivor the only voter after a permanent loss of quorum. Only an operator writes it.</summary>
     public static ConfigEntry Recovery(GroupMember survivor, ConfigEntry? previous = null) =>
-        new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], previous?.VoterSet.TargetSize)) { Level = previous?.Level ?? 1 };
+        new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], previous?.VoterSet.TargetSize)) { Level = previous?.Level ?? 1, IsSealed = previous?.IsSealed == true };
 
     /// <summary>Whether an entry is a configuration entry of a resized group, which earlier versions cannot read.</summary>
     public static bool IsSized(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, SizedOperation, ..];
 
     /// <summary>The feature level that an entry carries; 1 if it carries none.</summary>
-    public static int LevelOf(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, LevelOperation, > 1 and var level, ..] ? level : 1;
+    public static int LevelOf(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, LevelOperation or SealedOperation, > 1 and var level, ..] ? level : 1;
 
     /// <summary>Adds commands, each prefixed with its kind byte. They share buffers, because a call may have many small commands.</summary>
     public static void AddCommands(ReadOnlySpan<ReadOnlyMemory<byte>> commands, List<ReadOnlyMemory<byte>> entries)
@@ -93,7 +102,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         var buffer = new byte[LevelPrefixBytes + 3 + GroupMember.Length + 10 + (VoterSet.Count * GroupMember.Length)];
         var writer = new PostcardWriter(buffer);
         if (Level > 1)
-            writer.WriteRaw([(byte)EntryKind.ConfigChange, LevelOperation, (byte)Level]);
+            writer.WriteRaw([(byte)EntryKind.ConfigChange, IsSealed ? SealedOperation : LevelOperation, (byte)Level]);
         if (VoterSet.TargetSize is { } size)
         {
             writer.WriteRaw([(byte)EntryKind.ConfigChange, SizedOperation, (byte)Change]);
@@ -127,6 +136,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     {
         value = null;
         var level = LevelOf(entry);
+        var isSealed = level > 1 && entry[1] == SealedOperation;
         entry = level > 1 ? entry[LevelPrefixBytes..] : entry;
         if (level > 1 && !IsSized(entry))
             return false;
@@ -134,7 +144,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         int? size = null;
         if (!(IsSized(entry) ? TryReadSizedHead(ref reader, out var change, out var subject, out size) : TryReadHead(ref reader, out change, out subject)))
             return false;
-        if (change == ConfigChangeKind.Activate && level == 1)
+        if (change is ConfigChangeKind.Activate or ConfigChangeKind.Seal && level == 1)
             return false;
         var expected = change == ConfigChangeKind.Add ? voters + 1 : voters;
         if (!reader.TryReadCount(GroupMember.Length, out var count)
@@ -151,7 +161,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         if (!reader.IsAtEnd || (change != ConfigChangeKind.Bootstrap
             && voterSet.Contains(subject) != (change != ConfigChangeKind.Remove)))
             return false;
-        value = new ConfigEntry(change, subject, voterSet) { Level = level };
+        value = new ConfigEntry(change, subject, voterSet) { Level = level, IsSealed = isSealed };
         return true;
     }
 
@@ -160,7 +170,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     {
         ConfigChangeKind.Bootstrap => before is null,
         ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // also the first voter set of a group that had none before
-        ConfigChangeKind.Resize or ConfigChangeKind.Activate => before is not null && before.IsSameAs(VoterSet),
+        ConfigChangeKind.Resize or ConfigChangeKind.Activate or ConfigChangeKind.Seal => before is not null && before.IsSameAs(VoterSet),
         _ when before?.TargetSize != VoterSet.TargetSize => false,
         ConfigChangeKind.Add or ConfigChangeKind.Rebuild => before is not null && before.Count == VoterSet.Count - 1 && before.With(Subject).IsSameAs(VoterSet),
         _ => before is not null && before.Count == VoterSet.Count + 1 && before.Without(Subject).IsSameAs(VoterSet),
@@ -191,7 +201,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         if (!reader.TryReadRaw(3, out var head) || !GroupMember.TryRead(ref reader, out subject) || !reader.TryReadUInt32(out var target))
             return false;
         (change, size) = ((ConfigChangeKind)head[2], (int)target);
-        return change is >= ConfigChangeKind.Add and <= ConfigChangeKind.Activate && target is > 0 and < int.MaxValue;
+        return change is >= ConfigChangeKind.Add and <= ConfigChangeKind.Seal && target is > 0 and < int.MaxValue;
     }
 }
 
@@ -215,4 +225,7 @@ internal enum ConfigChangeKind
 
     /// <summary>Raises the feature level. The subject is the leader that decided it.</summary>
     Activate = 5,
+
+    /// <summary>Seals or unseals the group. The subject is the leader that decided it.</summary>
+    Seal = 6,
 }

@@ -31,6 +31,9 @@ internal sealed class ConfigLog
     /// <summary>The feature level of the last configuration entry, committed or not.</summary>
     public int Level => Last?.Level ?? 1;
 
+    /// <summary>Whether the last configuration entry, committed or not, seals the group.</summary>
+    public bool IsSealed => Last?.IsSealed == true;
+
     /// <summary>Records an appended configuration entry. Returns false if it may not follow the current voter set.</summary>
     public bool TryAppend(ulong index, ConfigEntry entry)
     {
@@ -38,6 +41,8 @@ internal sealed class ConfigLog
         if (!entry.Follows(Current) || (entry.Change == ConfigChangeKind.Bootstrap && index != 1))
             return false;
         if (entry.Change == ConfigChangeKind.Activate ? entry.Level <= Level : entry.Level != Level)
+            return false;
+        if (entry.IsSealed != (entry.Change == ConfigChangeKind.Seal ? !IsSealed : IsSealed))
             return false;
         _entries.Add((index, entry));
         return true;

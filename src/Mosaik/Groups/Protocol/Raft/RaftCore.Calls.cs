@@ -10,6 +10,9 @@ internal sealed partial class RaftCore
     /// <summary>When this follower last heard from its leader; <see cref="TimeSpan.MinValue"/> if it has no leader.</summary>
     public TimeSpan LeaderHeardAt => _following?.HeardAt ?? TimeSpan.MinValue;
 
+    /// <inheritdoc cref="ConfigLog.IsSealed"/>
+    public bool IsSealed => _log.Configs.IsSealed;
+
     /// <summary>
     /// Returns a search over the log prefix that holds every surviving entry up to a term, or null while the survivors are unknown. In Available,
     /// the result holds only for this node's current history.
@@ -52,6 +55,8 @@ internal sealed partial class RaftCore
             _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.Candidate);
         else if (!_log.FitsLevel(commands, _log.ActiveLevel))
             _step.Fail(token, OfflineOutcome.NotSubmitted, Online ? OfflineReason.UpgradePending : OfflineReason.NoLeader);
+        else if (IsSealed)
+            _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.MigrationPending);
         else if (IsMinority || !_provider.TryPrepare(commands[0]))
             _step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
         else if (_leading is { } leading)
@@ -112,6 +117,29 @@ internal sealed partial class RaftCore
 
         Leave();
         return obstacle;
+    }
+
+    /// <summary>Asks the leader to seal the group, or agrees to unseal it. The caller repeats the request, as with <see cref="RequestLevel"/>.</summary>
+    public LevelObstacle? RequestSeal(bool isSealed, TimeSpan now, RaftEffects effects)
+    {
+        if (_log.ActiveLevel < ConfigEntry.SealLevel)
+            return isSealed ? RequestLevel(ConfigEntry.SealLevel, now, effects) : null;
+        Enter(now, effects);
+        _leading?.SetSealed(isSealed);
+        if (LeaderBond is { } leader)
+            _step.Send(leader, RaftFrames.SealRequest(isSealed));
+        Leave();
+        return null;
+    }
+
+    private bool OnSeal(BondView bond, ReadOnlySpan<byte> message)
+    {
+        if (message is not [_, <= 1 and var isSealed, ..] || _settings.MaxLevel < ConfigEntry.SealLevel)
+            return false;
+        bond.UnsealRequestedAt = isSealed == 0 ? _step.Now : null;
+        if (isSealed == 1)
+            _leading?.SetSealed(isSealed: true);
+        return true;
     }
 
     private bool OnActivateLevel(ReadOnlySpan<byte> message)

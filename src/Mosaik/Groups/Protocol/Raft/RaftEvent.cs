@@ -56,6 +56,9 @@ internal abstract record RaftEvent
 
     /// <summary>The entry that raises the feature level was committed.</summary>
     public sealed record LevelActivated(int Level, LogIndex Index) : RaftEvent;
+
+    /// <summary>An entry that seals or unseals the group was committed.</summary>
+    public sealed record SealChanged(bool IsSealed, LogIndex Index) : RaftEvent;
 }
 
 /// <summary>Why the leader removes a member from the voter set.</summary>

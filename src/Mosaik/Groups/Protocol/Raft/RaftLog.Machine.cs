@@ -150,6 +150,9 @@ internal sealed partial class RaftLog
             case ConfigChangeKind.Activate:
                 _step.Raise(new RaftEvent.LevelActivated(entry.Level, at));
                 break;
+            case ConfigChangeKind.Seal:
+                _step.Raise(new RaftEvent.SealChanged(entry.IsSealed, at));
+                break;
             case ConfigChangeKind.Resize:
                 if (entry.VoterSet.TargetSize != sizeBefore)
                     _step.Raise(new RaftEvent.Resized(_settings.TargetSizeOf(entry.VoterSet), at));

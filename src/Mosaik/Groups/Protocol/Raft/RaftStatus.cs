@@ -80,6 +80,9 @@ internal readonly record struct RaftStatus
     /// <inheritdoc cref="RaftLog.ActiveLevel"/>
     public int ActiveLevel { get; init; }
 
+    /// <summary>Whether a seal is committed, and no later entry removes it.</summary>
+    public bool IsSealed { get; init; }
+
     /// <summary>The last committed and applied entry.</summary>
     public LogCursor Committed { get; init; }
 

@@ -42,7 +42,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     protected abstract TimeSpan NextBatchAt { get; }
 
     /// <summary>Requests that wait here for a leader are known not to have been submitted. A diverged group rejects them immediately.</summary>
-    protected virtual bool CanSend => Group.IsOnline || Group.State == GroupState.Diverged;
+    protected virtual bool CanSend => (Group.IsOnline && !Group.IsSealed) || Group.State == GroupState.Diverged;
 
     public void Start(Group<TCommand, Unit, TResult> group)
     {
@@ -65,7 +65,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
     protected abstract void OnClosed();
 
     protected GroupOfflineException<Unit> Offline(OfflineOutcome outcome, OfflineReason? reason = null) => new(
-        Group.Id, [], outcome, reason ?? (Group.IsOnline ? OfflineReason.ForwardTimeout
+        Group.Id, [], outcome, reason ?? (Group.IsSealed ? OfflineReason.MigrationPending : Group.IsOnline ? OfflineReason.ForwardTimeout
             : Group.When.Status.Current.Core.IsAuthorized ? OfflineReason.NoLeader : OfflineReason.Unauthorized), null, Group.MissingVoters);
 
     private async Task RunAsync()
@@ -115,7 +115,8 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
             {
                 // The wait starts first. Otherwise it could miss a short outage that the loop has seen, and the loop would never send again.
                 var seen = Group.When.Status.Current;
-                var changed = GroupCondition.On(Group.When.Status, now => (now.IsOnline, now.IsLeader, now.Core.Term) != (seen.IsOnline, seen.IsLeader, seen.Core.Term))
+                var changed = GroupCondition.On(Group.When.Status, now =>
+                    (now.IsOnline, now.IsLeader, now.Core.Term, now.Core.IsSealed) != (seen.IsOnline, seen.IsLeader, seen.Core.Term, seen.Core.IsSealed))
                     .WaitAsync().AsTask();
                 Wake();
                 await changed.ConfigureAwait(false);

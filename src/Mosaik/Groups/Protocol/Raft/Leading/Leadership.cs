@@ -101,7 +101,19 @@ internal sealed class Leadership
             return;
         Quiescence.End();
         var voters = new VoterSet(voterSet.Members, settings.TargetSizeOf(voterSet));
-        AppendOwn(new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level }.Encode());
+        AppendOwn(new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level, IsSealed = _log.Configs.IsSealed }.Encode());
+    }
+
+    /// <summary>Appends the entry that seals or unseals the group, if that is possible now. Only the leader's own request can unseal it.</summary>
+    public void SetSealed(bool isSealed)
+    {
+        if (isSealed == _log.Configs.IsSealed || _log.Configs is not { Level: >= ConfigEntry.SealLevel, Current: { } current }
+            || _isTransferring || !IsConfigCommitted || !current.Contains(_settings.Member) || current.Count != current.TargetSize)
+            return;
+        if (!isSealed && !SealRelease.IsAgreed(current, _settings.Member, _bonds, _step.Now))
+            return;
+        Quiescence.End();
+        AppendOwn(new ConfigEntry(ConfigChangeKind.Seal, _settings.Member, current) { IsSealed = isSealed, Level = _log.Configs.Level }.Encode());
     }
 
     /// <summary>Handles an AppendEntries response of this term.</summary>
@@ -159,6 +171,8 @@ internal sealed class Leadership
             _replicator.RequestHeartbeat();
         if (_log.Configs.IsMinority)
             _calls.RejectWrites();
+        if (_log.Configs.IsSealed)
+            _calls.RejectWrites(OfflineReason.MigrationPending);
         if (!_isTransferring && !_isDraining && _progress.AcceptsCommands)
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
@@ -230,7 +244,7 @@ internal sealed class Leadership
             Quiescence.End();
             _isDraining = change.IsMinority() && _log.Committed != _log.Last;
             if (!_isDraining)
-                AppendOwn((change with { Level = _log.Configs.Level }).Encode());
+                AppendOwn((change with { Level = _log.Configs.Level, IsSealed = _log.Configs.IsSealed }).Encode());
         }
 
         return true;

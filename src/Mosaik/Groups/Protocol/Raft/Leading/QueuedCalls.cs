@@ -67,7 +67,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
     }
 
     /// <summary>Rejects the calls of applications; forwarded ones time out. Snapshot requests stay, because new voters need them to catch up.</summary>
-    public void RejectWrites()
+    public void RejectWrites(OfflineReason reason = OfflineReason.NoLeader)
     {
         var end = _commands.Count;
         for (var i = _calls.Count - 1; i >= 0; i--)
@@ -77,7 +77,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
             if (call is { Token: null, From: null })
                 continue;
             if (call.Token is { } token)
-                step.Fail(token, OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
+                step.Fail(token, OfflineOutcome.NotSubmitted, reason);
             _commands.RemoveRange(end, call.Count);
             _calls.RemoveAt(i);
         }

@@ -145,6 +145,14 @@ internal static class RaftFrames
         return Seal(frame, ref writer);
     }
 
+    public static SharedFrame SealRequest(bool isSealed)
+    {
+        var frame = SharedFrame.Rent(MaxSmall);
+        var writer = Begin(frame, RaftMessageKind.Seal);
+        writer.WriteByte(isSealed ? (byte)1 : (byte)0);
+        return Seal(frame, ref writer);
+    }
+
     public static SharedFrame Wake()
     {
         var frame = SharedFrame.Rent(MaxSmall);

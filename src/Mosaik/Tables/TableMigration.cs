@@ -1,0 +1,28 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Collections;
+
+/// <summary>Creates a <see cref="CollectionMigration"/> whose source is a table.</summary>
+public static class TableMigration
+{
+    /// <summary>Migrates a table. The function can change keys, omit or split rows, and produce another kind of collection.</summary>
+    /// <remarks>Each new item keeps the expiration time of its row, so rows that expire can only go to a table. Ephemeral rows are not copied.</remarks>
+    /// <typeparam name="TKey">The type of the source's keys.</typeparam>
+    /// <typeparam name="TValue">The type of the source's values.</typeparam>
+    /// <typeparam name="TItem">The items of the new collection, which are <see cref="KeyValuePair{TKey, TValue}"/> for a table or a map.</typeparam>
+    /// <param name="source">The name of the old table.</param>
+    /// <param name="convert">Returns the new items for one row.</param>
+    /// <param name="configure">Sets the options that the earlier release gave the source in code, such as its format. Null keeps the defaults.</param>
+    /// <returns>The declaration.</returns>
+    public static CollectionMigration From<TKey, TValue, TItem>(
+        StoreId source, Func<TableRow<TKey, TValue>, IEnumerable<TItem>> convert, Func<CollectionOptions, CollectionOptions>? configure = null)
+        where TKey : notnull
+    {
+        ArgumentNullException.ThrowIfNull(convert);
+        var definition = new CollectionDefinition<Table<TKey, TValue>, Table<TKey, TValue>>(
+            source, options: null, static (c, s, o) => c.Table<TKey, TValue>(s, o),
+            static (c, s, o) => c.Table<TKey, TValue>(s, (o ?? new()) with { Preference = Groups.LeadershipPreference.Observer }));
+        return CollectionMigration.Create(
+            definition, table => table.Where(static row => !row.IsEphemeral).SelectMany(convert, static (row, item) => (item, row.ExpiresAt)), configure);
+    }
+}
