@@ -56,6 +56,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
         await Any.Table.SetAsync("relative", 0, TimeSpan.FromSeconds(50));
         await Any.Table.SetAsync("absolute", 0, RowLifetime.Until(distant));
         await Any.Cache.SetAsync("order", 1);
+        await WaitAsync(0.1); // a disconnected cache waits for nobody, and writes within one message delay are concurrent
         wrong.ForEach(static pod => pod.Clock.WallOffset = TimeSpan.Zero);
         await Any.Cache.SetAsync("order", 2);
         await WaitAsync(7);

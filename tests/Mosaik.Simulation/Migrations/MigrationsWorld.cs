@@ -129,8 +129,11 @@ internal sealed class MigrationsWorld(ulong seed, RunOptions options) : NodeWorl
     private async Task WriteAsync(Pod client)
     {
         List<Task> calls = [];
+        int? sealedCount = null;
         while (_isWriting)
         {
+            if (client.Source is { Shared.Group.IsSealed: true } source && (sealedCount ??= source.Count) != source.Count)
+                Fail(Fenced, "an item was added after the seal");
             calls.Add(TryWriteAsync(client));
             var isAboutToSeal = client.Source?.Shared.Group is { IsSealed: false, When.Status.Current.Core.ActiveLevel: > 1 };
             await DelayAsync(isAboutToSeal ? Script.Milliseconds(1, 10) : Script.Milliseconds(20, 200));
