@@ -63,7 +63,7 @@ internal enum NodeEventKind : byte
     IdentityFree = 18,
 
     /// <summary>The clock of the peer, which is this node, differs from the time of a quorum by the amount in <c>Text</c>.</summary>
-    ClockSkewed = 19,
+    ClockIgnored = 19,
 
     /// <summary>The agreed time of the group is in the future, and cannot be set back for the reason in <c>Text</c>.</summary>
     TimeAhead = 20,

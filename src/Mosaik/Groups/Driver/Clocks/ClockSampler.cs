@@ -65,7 +65,7 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
         {
             var text = PeerClocks.Describe(TimeSpan.FromMilliseconds(skew));
             ClockIsSkewed(context.Logger, text, context.GroupId);
-            context.Node.RecordEvent(new NodeEvent(NodeEventKind.ClockSkewed, context.LocalId) { Text = text });
+            context.Node.RecordEvent(new NodeEvent(NodeEventKind.ClockIgnored, context.LocalId) { Text = text });
         }
 
         if (!needsRewind || !status.IsLeader)

@@ -48,7 +48,7 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
             NodeEventKind.TooSlow => (Level.Degraded, $"{peer} missed messages of {subject}", $"It is too far behind {reporters}."),
             NodeEventKind.Undecodable => (Level.Degraded, $"{reporters} cannot deserialize messages of {subject}", $"The messages from {peer} do not match the consumer's type."),
             NodeEventKind.ClocksDiffer => (Level.Degraded, $"{peer} and {reporters} reject each other because of clock skew", $"The clock of {peer} is {data.Text} that of {reporters}."),
-            NodeEventKind.ClockSkewed => (Level.Degraded, $"the clock of {peer} is skewed", $"It is {data.Text} the time of the voters."),
+            NodeEventKind.ClockIgnored => (Level.Degraded, $"the clock of {peer} is skewed", $"It is {data.Text} the time of the voters."),
             NodeEventKind.TimeAhead => (Level.Degraded, $"the agreed time of {subject} is in the future", $"It cannot be set back, because {data.Text}."),
             NodeEventKind.OtherNetwork => (Level.Degraded, $"{peer} uses a different network name", $"It is a configured peer of {reporters}."),
             NodeEventKind.IdentityShared => (Level.Degraded, $"two processes use the identity of {peer}", $"The other process is at {data.Text}."),

@@ -195,12 +195,12 @@ internal sealed partial class HealthAnalyzer
     /// <summary>A node repeats these events every minute while their cause lasts.</summary>
     private void FindWrongClocks()
     {
-        foreach (var item in RecentEvents(NodeEventKind.ClockSkewed, OngoingEventAge).Concat(RecentEvents(NodeEventKind.TimeAhead, OngoingEventAge))
+        foreach (var item in RecentEvents(NodeEventKind.ClockIgnored, OngoingEventAge).Concat(RecentEvents(NodeEventKind.TimeAhead, OngoingEventAge))
             .DistinctBy(static item => (item.Data.Peer, item.Data.Subject)))
         {
             if (item.Data.Peer is not { } peer || !HasRunSince(peer, item))
                 continue;
-            var problem = item.Data.Kind == NodeEventKind.ClockSkewed
+            var problem = item.Data.Kind == NodeEventKind.ClockIgnored
                 ? new Problem(
                     Level.Degraded, $"The clock of {_overview.NameOf(peer)} is skewed.", $"It is {item.Data.Text} the time of the voters.",
                     "Expiration and schedules ignore this clock, but times that the application reads from it are wrong.", ClockSkewFix)
