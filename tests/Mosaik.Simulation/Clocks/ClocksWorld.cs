@@ -53,7 +53,11 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
             await CheckLifetimesAsync();
         Check(_skewed.SetEquals(isSingle && seconds > 1 ? [wrong[0].Name] : []), "the skewed node is named", string.Join(", ", _skewed));
         var distant = Time.GetUtcNow().AddSeconds(Math.Max(error, 0) + 50);
-        await Any.Table.SetAsync("relative", 0, TimeSpan.FromSeconds(50));
+        var table = Any.Table;
+        await table.SetAsync("relative", 0, TimeSpan.FromSeconds(50));
+
+        // A row that is written before a quorum has confirmed its jump is expired by that jump, like any earlier row.
+        var followsJump = error > 0 && (seconds > 1 || table.Find("relative")?.ExpiresAt > distant.AddSeconds(-2));
         await Any.Table.SetAsync("absolute", 0, RowLifetime.Until(distant));
         await Any.Cache.SetAsync("order", 1);
         await WaitAsync(0.1); // a disconnected cache waits for nobody, and writes within one message delay are concurrent
@@ -66,7 +70,7 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
         if (restarts)
             await RestartAsync();
         await WaitAsync(40);
-        if (!restarts && (isSingle || error > 0))
+        if (!restarts && (isSingle || followsJump))
             await CheckRowAsync("relative", exists: true);
         await WaitAsync(13);
         await CheckLifetimesAsync();
