@@ -12,9 +12,8 @@ public enum CongestionControl
     Cubic,
 
     /// <summary>
-    /// BBR, which sends at the measured delivery rate and maintains it with a few percent of random loss. It keeps
-    /// queuing delay low on links with large buffers. On a shared link with a small buffer, it takes more than its fair
-    /// share from CUBIC senders.
+    /// BBR, which sends at the measured delivery rate and tolerates a few percent of random packet loss. BBR keeps queuing delay low on
+    /// links with large buffers. On a shared link with a small buffer, it takes more than its fair share of bandwidth from CUBIC senders.
     /// </summary>
     Bbr,
 }

@@ -15,11 +15,11 @@ public sealed class QuicConnection : IAsyncDisposable
 
     internal QuicConnection(ConnectionDriver driver) => _driver = driver;
 
-    /// <summary>The underlying driver. Tests may inspect its core only while the event loop is not running.</summary>
+    /// <summary>The underlying driver. Tests may inspect the driver's protocol state only while the event loop is not running.</summary>
     internal ConnectionDriver Driver => _driver;
 
     /// <summary>
-    /// Called on the event loop when the peer's host reports that the current path's port is closed. The connection stays open.
+    /// Called on the event loop when an ICMP "port unreachable" message arrives for the current path. The connection stays open.
     /// </summary>
     internal Action? PortClosed { get; set; }
 
@@ -62,20 +62,13 @@ public sealed class QuicConnection : IAsyncDisposable
     /// peer responds at the new address. Neither the attempt nor the migration loses data.
     /// </summary>
     /// <remarks>
-    /// <para>
-    /// The method sends three path challenges within 3 s and waits up to 7 s for a response, or longer if the current
-    /// path is slow. A new path starts with its own congestion window, round-trip time and datagram size. To return to
-    /// the previous address, call the method again with that address.
-    /// </para>
-    /// <para>
-    /// A multipath connection (see <see cref="QuicOptions.IsRelayed"/>) sends nine small challenges within 7 s and
-    /// opens a new path. It abandons all other paths, except a relayed path that backs up a direct one, and switches
-    /// from a relay to a direct path automatically when it can.
-    /// </para>
-    /// <para>
-    /// Only one attempt runs at a time, and a new call ends the previous attempt. The address may be a virtual address
-    /// that only the endpoint's socket understands.
-    /// </para>
+    /// <para>The method sends three path challenges within 3 s and waits up to 7 s for a response, or longer if the current path is slow. A
+    /// new path starts with its own congestion window, round-trip time and datagram size. To return to the previous address, call the
+    /// method again with that address.</para> <para>A multipath connection (see <see cref="QuicOptions.IsRelayed"/>) instead sends nine
+    /// small challenges within 7 s, opens a new path, and then abandons its other paths. If the new path is direct, the relayed path stays
+    /// open as a backup. A multipath connection also switches from a relay to a direct path automatically whenever possible.</para>
+    /// <para>Only one attempt runs at a time, and a new call ends the previous attempt. The address may be a virtual address that only the
+    /// endpoint's socket implementation can resolve.</para>
     /// </remarks>
     /// <param name="remote">Another address at which the peer may be reachable.</param>
     /// <param name="cancellationToken">Cancels the attempt.</param>
@@ -94,8 +87,8 @@ public sealed class QuicConnection : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits until <see cref="UnansweredProbes"/> reaches the given count, which suggests that the caller should look
-    /// for another path. Multiple callers may wait concurrently.
+    /// Waits until the current path becomes unresponsive, meaning that <see cref="UnansweredProbes"/> reaches the given count. The caller
+    /// can then look for another path. Multiple callers may wait concurrently.
     /// </summary>
     /// <exception cref="QuicException">The connection is closed.</exception>
     public ValueTask WaitSilentAsync(int unansweredProbes = 3, CancellationToken cancellationToken = default) =>
@@ -119,8 +112,7 @@ public sealed class QuicConnection : IAsyncDisposable
         _driver.AcceptStreamAsync(direction, cancellationToken);
 
     /// <summary>
-    /// Raises the number of streams that the peer may have open on this connection above the endpoint's default. The
-    /// limit is never lowered.
+    /// Allows the peer to open more concurrent streams on this connection than the endpoint's default. The limit is never lowered.
     /// </summary>
     /// <param name="direction">The type of stream that the limit applies to.</param>
     /// <param name="count">The maximum number of concurrent streams.</param>

@@ -91,7 +91,7 @@ public sealed class QuicEndpoint : IAsyncDisposable
     /// <exception cref="QuicException">The server refused the connection, or the endpoint is closed.</exception>
     internal async ValueTask<AddressReport> DiscoverAddressAsync(IPEndPoint server, string? serverName, string alpn, CancellationToken cancellationToken)
     {
-        const ulong Finished = 1;   // the close code that iroh uses
+        const ulong Finished = 1;   // the close code that the Rust library iroh uses
         var connection = await _driver.ConnectAsync(server, default, serverName, [alpn], cancellationToken).ConfigureAwait(false);
         try
         {
@@ -131,9 +131,8 @@ public sealed class QuicEndpoint : IAsyncDisposable
     public void NotifyNetworkChanged() => _driver.NotifyNetworkChanged();
 
     /// <summary>
-    /// Sets the addresses at which peers may reach this endpoint without a relay. Current and future connections that
-    /// started on a relay (see <see cref="QuicOptions.IsRelayed"/>) advertise them to the peer and look for a direct
-    /// path.
+    /// Sets the addresses at which peers may reach this endpoint without a relay. Current and future connections that started on a relay
+    /// (see <see cref="QuicOptions.IsRelayed"/>) advertise these addresses to the peer and look for a direct path.
     /// </summary>
     /// <param name="addresses">
     /// The host's local and public (NAT) addresses, in order of preference. At most eight are advertised.
@@ -172,8 +171,8 @@ public sealed class QuicEndpoint : IAsyncDisposable
     }
 
     /// <summary>
-    /// Sends all datagrams for <paramref name="remote"/> from a separate socket until that socket becomes idle. Used when a NAT admits that
-    /// address on only one port.
+    /// Opens a separate socket at <paramref name="local"/> and uses it for all datagrams to <paramref name="remote"/>, until the socket
+    /// becomes idle. This is needed when a NAT forwards packets from the remote address only to that local port.
     /// </summary>
     internal void OpenSideSocket(IPEndPoint local, IPEndPoint remote) => _driver.OpenSideSocket(local, remote);
 

@@ -21,7 +21,7 @@ public enum QuicError : ulong
     /// <summary>A stream was opened beyond the advertised number of streams.</summary>
     StreamLimitError = 0x04,
 
-    /// <summary>A frame arrived for a stream that may not receive it.</summary>
+    /// <summary>A frame is not permitted in the current state of its stream.</summary>
     StreamStateError = 0x05,
 
     /// <summary>The final size of a stream changed, or data arrived beyond the final size.</summary>
@@ -30,7 +30,7 @@ public enum QuicError : ulong
     /// <summary>A frame is malformed or of unknown type.</summary>
     FrameEncodingError = 0x07,
 
-    /// <summary>Transport parameters are malformed, missing or contradict the packets.</summary>
+    /// <summary>Transport parameters are malformed or missing, or do not match the connection ids used in the handshake.</summary>
     TransportParameterError = 0x08,
 
     /// <summary>The peer provided more connection ids than active_connection_id_limit allows.</summary>

@@ -35,7 +35,7 @@ public class QuicException : IOException
     /// <summary>The kind of failure.</summary>
     public QuicErrorKind Kind { get; }
 
-    /// <summary>The close code or stream error code that belongs to <see cref="Kind"/>; 0 if there is none.</summary>
+    /// <summary>The connection close code or stream error code, depending on <see cref="Kind"/>; 0 if there is none.</summary>
     public ulong ErrorCode { get; }
 
     /// <summary>The reason why the connection closed, or null if the failure did not close a connection.</summary>

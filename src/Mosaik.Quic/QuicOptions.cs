@@ -5,9 +5,7 @@ using Mosaik.Quic.Connection;
 
 namespace Mosaik.Quic;
 
-/// <summary>
-/// Immutable options for a <see cref="QuicEndpoint"/>. The defaults are known to work with iroh peers.
-/// </summary>
+/// <summary>Immutable options for a <see cref="QuicEndpoint"/>. The defaults are compatible with peers that use the Rust library iroh.</summary>
 public sealed record QuicOptions
 {
     /// <summary>The length of an Ed25519 seed or public key, in bytes.</summary>
@@ -82,9 +80,9 @@ public sealed record QuicOptions
     }
 
     /// <summary>
-    /// The maximum size of a stream's receive window. The window doubles while the application reads more than a
-    /// quarter of it per round trip. The default is 16 MiB. If you set <see cref="StreamReceiveWindow"/> or
-    /// <see cref="ConnectionReceiveWindow"/>, windows grow only if you also set this option.
+    /// The maximum size of a stream's receive window. The window doubles whenever the application reads more than a quarter of the window
+    /// per round trip. The default is 16 MiB. However, if you set <see cref="StreamReceiveWindow"/> or
+    /// <see cref="ConnectionReceiveWindow"/>, the default equals the initial stream window, which disables growth.
     /// </summary>
     public long MaxStreamReceiveWindow
     {
@@ -94,9 +92,9 @@ public sealed record QuicOptions
     }
 
     /// <summary>
-    /// The maximum size of a connection's receive window. The window grows by the same rule as a stream's, and also
-    /// whenever a stream's window grows, so that a stalled stream does not starve the others. The default allows two
-    /// streams to grow to their maximum.
+    /// The maximum size of a connection's receive window. The window doubles whenever the application reads more than a quarter of the
+    /// window per round trip. It also grows along with each stream window, so that a stalled stream does not starve other streams. The
+    /// default is large enough for two streams to reach <see cref="MaxStreamReceiveWindow"/>.
     /// </summary>
     public long MaxConnectionReceiveWindow
     {
@@ -154,7 +152,7 @@ public sealed record QuicOptions
     public int MaxUnfinishedHandshakes { get; init; } = 1024;
 
     /// <summary>
-    /// The number of handshakes in progress above which clients must validate their address first and
+    /// The number of concurrent handshakes at which flood protection starts. Clients must then validate their address first, and
     /// <see cref="MaxUnfinishedHandshakesPerSource"/> is enforced. The default is 256.
     /// </summary>
     public int HandshakePressureThreshold { get; init; } = 256;
@@ -175,8 +173,8 @@ public sealed record QuicOptions
     public int MaxConnections { get; init; } = 16_384;
 
     /// <summary>
-    /// The limit on unread bytes across all connections. Above it, connections that hold more than an equal share of
-    /// the limit receive no more flow control credit. The default is 256 MiB.
+    /// The limit on unread bytes across all connections. While the limit is exceeded, a connection that buffers more than an equal share of
+    /// the limit stops granting flow control credit to its peer. The default is 256 MiB.
     /// </summary>
     public long EndpointReceiveBudget { get; init; } = 256L * 1024 * 1024;
 
@@ -185,18 +183,13 @@ public sealed record QuicOptions
     /// endpoint's event loop, so it must return quickly and must not call the endpoint. Null (the default) disables it.
     /// </summary>
     /// <remarks>
-    /// <para>
-    /// Key logging, through this callback or <see cref="AllowKeyLogFromEnvironment"/>, changes how packets are sent so
-    /// that captures can be decoded. Datagrams are sent individually, because a segmented send is captured as one large
-    /// packet. Each of the first 256 outgoing connections uses its own UDP socket, on the endpoint's address and an
-    /// ephemeral port, because capture tools distinguish connections by address and port.
-    /// </para>
-    /// <para>
-    /// Such a socket accepts no connections, is not listed in <see cref="QuicEndpoint.LocalEndPoints"/>, and is closed
-    /// with its connection. If this process restarts, the peer therefore detects it after <see cref="IdleTimeout"/> and
-    /// not through a stateless reset. If the socket cannot be opened, the connection attempt fails with
-    /// <see cref="QuicErrorKind.ConnectFailed"/>.
-    /// </para>
+    /// <para>Key logging, through this callback or <see cref="AllowKeyLogFromEnvironment"/>, changes how packets are sent so that captures
+    /// can be decoded. Datagrams are sent individually, because a segmented send is captured as one large packet. Up to 256 outgoing
+    /// connections each use a dedicated UDP socket with an ephemeral port, because capture tools distinguish connections by address and
+    /// port.</para> <para>A dedicated socket accepts no connections, is not listed in <see cref="QuicEndpoint.LocalEndPoints"/>, and is
+    /// closed with its connection. After this process restarts, no stateless reset can be sent from the ephemeral port, so the peer notices
+    /// the restart only after <see cref="IdleTimeout"/>. If a dedicated socket cannot be opened, the connection attempt fails with
+    /// <see cref="QuicErrorKind.ConnectFailed"/>.</para>
     /// </remarks>
     public Action<string>? KeyLog { get; init; }
 
@@ -215,8 +208,8 @@ public sealed record QuicOptions
     public Action<IPEndPoint, ReadOnlyMemory<byte>>? ForeignDatagramReceived { get; init; }
 
     /// <summary>
-    /// A predicate that identifies the addresses that a socket from <see cref="SocketFactory"/> routes through a relay.
-    /// Null (the default) means that no address is relayed.
+    /// A predicate that returns true if an address is reached through a relay. The relaying itself is implemented by the sockets from
+    /// <see cref="SocketFactory"/>. Null (the default) means that no address is relayed.
     /// </summary>
     /// <remarks>
     /// A connection that starts at a relayed address offers iroh-compatible multipath and NAT traversal. If the peer
@@ -266,18 +259,18 @@ public sealed record QuicOptions
     /// </summary>
     public Func<IPEndPoint, IDatagramSocket>? SocketFactory { get; init; }
 
-    /// <summary>TLS cipher suites by IANA code, in order of preference. A knob for tests.</summary>
+    /// <summary>The TLS cipher suites as IANA codes, in order of preference. For tests.</summary>
     internal IReadOnlyList<ushort> CipherSuites { get; init; } = [0x1302, 0x1301, 0x1303];
 
-    /// <summary>Key-exchange groups by IANA code; the client sends a share for the first. A knob for tests.</summary>
+    /// <summary>The key exchange groups as IANA codes. A client sends a key share for the first group. For tests.</summary>
     internal IReadOnlyList<ushort> Groups { get; init; } = [0x001d, 0x0017];
 
-    /// <summary>The version a client starts with. A knob for tests of version negotiation.</summary>
+    /// <summary>The QUIC version that a client tries first. For version negotiation tests.</summary>
     internal uint InitialVersion { get; init; } = 1;
 
     /// <summary>
-    /// The key of stateless reset tokens; null = derived from the identity seed, so that a restarted endpoint resets
-    /// the connections of its predecessor (RFC 9000 §10.3.2).
+    /// The secret key for stateless reset tokens. If null, the key is derived from the identity seed, so that an endpoint can reset
+    /// connections that were opened before it restarted (RFC 9000 §10.3.2).
     /// </summary>
     internal ReadOnlyMemory<byte>? StatelessResetKey { get; init; }
 
@@ -339,7 +332,7 @@ public sealed record QuicOptions
     }
 
     /// <summary>
-    /// Checks a list of protocol names: 1 to 255 bytes of UTF-8 each (RFC 7301), together at most 65,535.
+    /// Validates a list of protocol names. Each name must be 1 to 255 UTF-8 bytes (RFC 7301), and the encoded list at most 65,535 bytes.
     /// </summary>
     internal static void ValidateAlpn(IReadOnlyList<string> names, string property)
     {

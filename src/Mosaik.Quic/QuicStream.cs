@@ -4,10 +4,9 @@ namespace Mosaik.Quic;
 
 /// <summary>A QUIC stream: a reliable, ordered sequence of bytes in one or both directions.</summary>
 /// <remarks>
-/// A stream supports one reader and one writer at a time, independently of each other and of other streams. A second
-/// concurrent read or write throws <see cref="InvalidOperationException"/>. Operations that complete synchronously do
-/// not allocate, and canceling a pending operation withdraws it. A stream does not need to be disposed: it closes when
-/// both directions have closed.
+/// A stream supports one read and one write at a time. Reads and writes are independent of each other and of other streams. A second
+/// concurrent read or write throws <see cref="InvalidOperationException"/>. Operations that complete synchronously do not allocate, and
+/// pending operations can be canceled. A stream does not need to be disposed: it closes when both directions have closed.
 /// </remarks>
 public sealed class QuicStream
 {
@@ -52,8 +51,7 @@ public sealed class QuicStream
     /// Writes <paramref name="data"/>. If <paramref name="completeWrites"/> is true, the method also finishes the
     /// stream with a FIN in the same packet.
     /// </summary>
-    /// <exception cref="QuicException">As for
-    /// <see cref="WriteAsync(ReadOnlyMemory{byte}, CancellationToken)"/>.</exception>
+    /// <exception cref="QuicException">The peer stopped reading, the stream was reset or finished, or the connection closed.</exception>
     public ValueTask WriteAsync(
         ReadOnlyMemory<byte> data, bool completeWrites, CancellationToken cancellationToken = default) =>
         _driver.WriteAsync(data, completeWrites, cancellationToken);

@@ -1,6 +1,6 @@
 namespace Mosaik.Quic;
 
-/// <summary>Whether both sides send on a stream or only its opener (RFC 9000 §2.1).</summary>
+/// <summary>Specifies which sides can send data on a stream (RFC 9000 §2.1).</summary>
 public enum QuicStreamDirection
 {
     /// <summary>Both sides send.</summary>

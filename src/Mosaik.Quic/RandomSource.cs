@@ -59,8 +59,8 @@ public abstract class RandomSource
 
     /// <summary>Buffers the OS generator, because most requests are small and one call costs as much as generating hundreds of bytes.</summary>
     /// <remarks>
-    /// Each thread has its own buffer, so no lock is needed. Bytes are used once and then zeroed. Cloning a virtual machine duplicates the
-    /// buffer, so it supplies only numbers and ids, never keys.
+    /// Each thread has its own buffer, so no lock is needed. Bytes are used once and then zeroed. The buffer is used only for numbers and
+    /// ids, never for keys, because a cloned virtual machine would produce the same buffered bytes.
     /// </remarks>
     private sealed class CryptographicSource : RandomSource
     {

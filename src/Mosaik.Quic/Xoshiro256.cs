@@ -8,7 +8,9 @@ internal sealed class Xoshiro256(ulong s0, ulong s1, ulong s2, ulong s3) : Rando
 {
     private ulong _s0 = s0, _s1 = s1, _s2 = s2, _s3 = s3;
 
-    /// <summary>Creates an independent generator, so that its draws do not shift those of its parent.</summary>
+    /// <summary>
+    /// Creates a generator that is seeded from <paramref name="parent"/>. Using the new generator does not affect the parent's sequence.
+    /// </summary>
     public static Xoshiro256 Fork(RandomSource parent) => new(parent.NextUInt64(), parent.NextUInt64(), parent.NextUInt64(), parent.NextUInt64() | 1);
 
     /// <inheritdoc/>

@@ -9,8 +9,8 @@ namespace Mosaik.Relay;
 
 /// <summary>A node's connection to one relay. The client reconnects automatically until it is disposed.</summary>
 /// <remarks>
-/// The main loop owns the connection and runs a read pump and a write pump. These and <see cref="TrySend"/> share the core under a lock
-/// that is held only to move a message.
+/// The main loop owns the connection and runs two pumps: one loop that reads frames and one that writes frames. The pumps and
+/// <see cref="TrySend"/> share a <see cref="RelayClientCore"/>. Its lock is held only briefly, to enqueue or dequeue a message.
 /// </remarks>
 internal sealed class RelayClient : IAsyncDisposable
 {
@@ -71,7 +71,9 @@ internal sealed class RelayClient : IAsyncDisposable
     /// <param name="ecn">The ECN bits.</param>
     /// <param name="segmentSize">The length of every datagram except the last; 0 for a single datagram.</param>
     /// <param name="datagrams">The datagrams, back to back.</param>
-    /// <returns>False if any were dropped, because the queue is full or the relay rejects the node. QUIC retransmits their data.</returns>
+    /// <returns>
+    /// False if any datagrams were dropped because the queue is full or the relay has rejected this node. QUIC retransmits the lost data.
+    /// </returns>
     public bool TrySend(ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(destination.Length, RelayFrame.IdLength, nameof(destination));
@@ -391,14 +393,17 @@ internal sealed class RelayClient : IAsyncDisposable
         _receiver.StateChanged(this, state);
     }
 
-    /// <summary>Timers round down to milliseconds; a loop that wakes too early would spin.</summary>
+    /// <summary>
+    /// Returns the delay until a deadline, rounded up to milliseconds. Timers round down, so the loop would otherwise wake too early and
+    /// spin.
+    /// </summary>
     private TimeSpan DelayUntil(TimeSpan next)
     {
         var sleep = next - Now;
         return sleep > MaxSleep ? MaxSleep : TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)));
     }
 
-    /// <summary>Uses the innermost exception, which names the root cause.</summary>
+    /// <summary>Returns a failure's message, preferring the innermost exception because it describes the root cause.</summary>
     private static string Describe(Exception failure) =>
         failure is TimeoutException ? failure.Message : failure.GetBaseException().Message.TrimEnd('.');
 }

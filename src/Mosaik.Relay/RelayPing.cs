@@ -6,11 +6,12 @@ internal readonly record struct RelayPing
     /// <summary>The round-trip time, or null if the probe failed.</summary>
     public TimeSpan? Latency { get; init; }
 
-    /// <summary>The UDP port of the relay's host that answers STUN requests; null if it has none.</summary>
+    /// <summary>The UDP port of the relay's STUN service; null if the relay offers no STUN service.</summary>
     public int? AddressPort { get; init; }
 
     /// <summary>
-    /// The UDP port on which the relay may offer QUIC address discovery, as iroh relays do. Null if the relay has no TLS certificate.
+    /// The UDP port to try for QUIC address discovery, an alternative to STUN that iroh (Rust) relays offer. Null if the relay does not use
+    /// TLS.
     /// </summary>
     public int? QuicAddressPort { get; init; }
 

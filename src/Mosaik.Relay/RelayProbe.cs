@@ -29,7 +29,7 @@ internal static class RelayProbe
         using var client = new HttpClient(handler);
         try
         {
-            // The first request opens the connection. The second one takes a single round trip, whether there is TLS or not.
+            // The first request establishes the TCP and TLS connection. Time only the second request, which takes exactly one round trip.
             using var first = await SendPingAsync(client, relay, linked.Token).ConfigureAwait(false);
             var start = clock.GetTimestamp();
             using var second = await SendPingAsync(client, relay, linked.Token).ConfigureAwait(false);

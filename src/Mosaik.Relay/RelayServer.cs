@@ -4,12 +4,11 @@ using Mosaik.Relay.Driver;
 namespace Mosaik.Relay;
 
 /// <summary>
-/// A relay server, which forwards datagrams between nodes that cannot reach each other directly. It serves both Mosaik
-/// and iroh nodes.
+/// A relay server, which forwards datagrams between nodes that cannot reach each other directly. It serves Mosaik nodes and nodes built on
+/// the Rust library iroh.
 /// </summary>
 /// <remarks>
-/// Traffic is end-to-end encrypted between the nodes. The relay sees only their ids and traffic volume. All members are
-/// thread-safe.
+/// Traffic is end-to-end encrypted between the nodes. The relay sees only node ids and traffic volume. This class is thread-safe.
 /// </remarks>
 public sealed class RelayServer : IAsyncDisposable
 {
@@ -23,8 +22,8 @@ public sealed class RelayServer : IAsyncDisposable
     public IReadOnlyList<IPEndPoint> EndPoints => _driver.EndPoints;
 
     /// <summary>
-    /// The relay URLs to configure on nodes, one for each listening address. They use the certificate's host name if
-    /// there is one. Otherwise they contain the host's local address, even behind NAT.
+    /// The relay URLs to configure on nodes, one for each listening address. The URLs use the certificate's host name if available.
+    /// Otherwise they use a local IP address, which is not the public address if the host is behind NAT.
     /// </summary>
     public IReadOnlyList<Uri> Urls => _driver.Urls;
 

@@ -14,7 +14,7 @@ public sealed record RelayServerOptions
     public const int DefaultAddressPort = 3478;
 
     /// <summary>
-    /// The UDP port that iroh nodes use for QUIC address discovery, regardless of the relay's TCP port.
+    /// The UDP port that nodes built on the Rust library iroh use for QUIC address discovery, regardless of the relay's TCP port.
     /// </summary>
     public const int DefaultQuicAddressPort = 7842;
 
@@ -55,9 +55,8 @@ public sealed record RelayServerOptions
     /// addresses in <see cref="Listen"/>. The default is 7842. Null disables it.
     /// </summary>
     /// <remarks>
-    /// With a <see cref="CertificateFile"/>, the relay answers these requests. Without one, it rejects them
-    /// immediately, because a node that gets no response starts 3 s late. The relay still starts if another program
-    /// uses the port.
+    /// The relay answers address discovery requests only if <see cref="CertificateFile"/> is set. Otherwise it rejects them immediately,
+    /// because ignoring them would delay an iroh node's startup by 3 s. The relay still starts if another program uses the port.
     /// </remarks>
     public int? QuicAddressPort { get; init; } = DefaultQuicAddressPort;
 

@@ -6,9 +6,9 @@ namespace Mosaik.Waiting;
 /// Suppresses the flow of the caller's <see cref="ExecutionContext"/> into work that outlives the call.
 /// </summary>
 /// <remarks>
-/// Tasks, timers, threads and event handlers capture the context in which they are created, including every
-/// <see cref="AsyncLocal{T}"/> value. Without suppression, a web request that happens to start a node would stay in
-/// memory as long as the node.
+/// Tasks, timers, threads and event handlers capture the context in which they are created, including every <see cref="AsyncLocal{T}"/>
+/// value. Without suppression, a node that is started during a web request would keep the request's state in memory for the node's
+/// lifetime.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class CallerContext
@@ -37,7 +37,9 @@ public static class CallerContext
     }
 
     /// <summary>
-    /// Starts a one-shot timer. Its callback may resume the caller inline, so it runs as <see cref="NodeWork"/> only if the caller does.
+    /// Starts a one-shot timer whose callback may resume the caller inline. Mosaik's internal code (see <see cref="NodeWork"/>) gets a
+    /// timer that also fires while the thread pool is starved. Application code gets a regular timer, so that it always resumes on the
+    /// thread pool.
     /// </summary>
     internal static ITimer StartCallerTimer(this TimeProvider timeProvider, TimerCallback callback, object? state, TimeSpan dueTime) => NodeWork.IsCurrent
         ? timeProvider.StartTimer(callback, state, dueTime, Timeout.InfiniteTimeSpan)

@@ -93,7 +93,8 @@ public sealed class Completion<T>
     }
 
     /// <summary>
-    /// Waits that start after the failure share one task. With a task each, the exception would accumulate every waiter's stack trace.
+    /// Returns a faulted task that is shared by all waits that start after the failure. If each wait created its own task, the exception
+    /// would accumulate the stack traces of all waiters.
     /// </summary>
     private Task<T> GetFaultedTask(Exception error) => _failure ??= Task.FromException<T>(error);
 

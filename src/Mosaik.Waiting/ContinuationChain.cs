@@ -1,16 +1,18 @@
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// A trampoline that runs a chain of continuations on one thread. Each may schedule one successor, which runs after it returns.
+/// A trampoline that runs a chain of continuations on one thread. Each continuation may schedule one successor, which runs when the
+/// continuation returns.
 /// </summary>
 /// <remarks>
-/// Waking another thread takes longer than most continuations run. Only code that is about to await schedules a successor, and any further
-/// continuation is queued to the pool. A socket's receive thread starts a chain by collecting the first continuation that its datagrams
-/// trigger.
+/// <para>Chaining is faster than queuing, because most continuations finish sooner than another thread could wake up. To avoid delaying the
+/// successor, code should schedule a successor only when it is about to await. Additional continuations are queued to the thread
+/// pool.</para> <para>A socket's receive thread starts a chain by <em>collecting</em>: while the thread processes datagrams, the first
+/// continuation that becomes ready is saved instead of queued. The thread runs that continuation afterwards.</para>
 /// </remarks>
 internal static class ContinuationChain
 {
-    /// <summary>Keeps loops that wake each other from occupying a thread.</summary>
+    /// <summary>Limits the chain's length, so that two async loops that keep waking each other cannot occupy a thread indefinitely.</summary>
     private const int MaxSuccessors = 3;
 
     [ThreadStatic]
@@ -25,7 +27,7 @@ internal static class ContinuationChain
     /// <summary>Runs a continuation and its successors.</summary>
     public static void Run(IPoolWork work)
     {
-        var left = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be application code, which must not run on the standby thread
+        var left = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be application code, which StandbyThread must not run
         try
         {
             for (var next = work; next is not null; (next, Next) = (Next, null))
@@ -52,12 +54,14 @@ internal static class ContinuationChain
     }
 
     /// <summary>
-    /// Starts collecting: the first continuation passed to <see cref="TryCollect"/> is kept for this thread. While the pool is starved,
-    /// nothing is collected, so that node work stays on the <see cref="StandbyThread"/>.
+    /// Starts collecting, so that <see cref="TryCollect"/> saves one continuation for this thread. Collecting is disabled while the thread
+    /// pool is starved, because all of Mosaik's internal work must then run on one fallback thread, the <see cref="StandbyThread"/>.
     /// </summary>
     public static void BeginCollecting() => IsCollecting = !StarvationMonitor.IsStarved;
 
-    /// <summary>Queues the successor to the pool, because the caller continues to run instead of awaiting.</summary>
+    /// <summary>
+    /// Moves the scheduled successor to the thread pool. Call this method if the current continuation keeps running instead of awaiting.
+    /// </summary>
     public static void QueueNext()
     {
         if (!AcceptsSuccessor || Next is not { } next)
@@ -66,7 +70,10 @@ internal static class ContinuationChain
         next.Queue();
     }
 
-    /// <summary>Keeps work for this thread if it is collecting. Returns false if the caller must queue it instead.</summary>
+    /// <summary>
+    /// Saves a continuation to run later on this thread, if the thread is collecting. Returns false if the caller must queue the
+    /// continuation instead.
+    /// </summary>
     public static bool TryCollect(IPoolWork work)
     {
         if (!IsCollecting || Next is not null)

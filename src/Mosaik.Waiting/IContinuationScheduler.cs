@@ -3,8 +3,8 @@ using System.ComponentModel;
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// Lets a <see cref="TaskScheduler"/> queue continuations directly, in order with its tasks, so that a continuation
-/// does not need to allocate a task.
+/// Lets a <see cref="TaskScheduler"/> accept continuations directly, which avoids allocating a task for each continuation. Continuations
+/// and tasks run in the order in which they were queued.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface IContinuationScheduler

@@ -21,7 +21,7 @@ internal struct IntrusiveList<T>
     /// <summary>The oldest item, or null if the list is empty.</summary>
     public T? First { get; private set; }
 
-    /// <summary>The item must not be in another list.</summary>
+    /// <summary>Returns whether an item is in this list. The result is unreliable if the item is in a different list.</summary>
     public readonly bool Contains(T item) => item.Previous is not null || item == First;
 
     /// <summary>Appends an item, which must not be in any list.</summary>

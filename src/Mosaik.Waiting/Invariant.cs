@@ -10,7 +10,10 @@ namespace Mosaik.Waiting;
 /// </summary>
 internal static class Invariant
 {
-    /// <summary>Checks a constant-time condition whose violation would corrupt data. The exception stops the affected group or lock.</summary>
+    /// <summary>
+    /// Checks a condition in all builds. Use it for cheap (O(1)) checks whose failure would corrupt data. The exception stops the affected
+    /// Raft group or distributed lock.
+    /// </summary>
     /// <exception cref="InvariantException">The condition is false.</exception>
     public static void Always([DoesNotReturnIf(false)] bool condition, string rule)
     {

@@ -6,9 +6,11 @@ public sealed partial class Mailbox<T>
     /// <summary>An estimate of the free capacity, which is read without the lock.</summary>
     internal int FreeCapacity => Capacity - Volatile.Read(ref _count);
 
-    /// <summary>Posts items in order while there is free capacity, and returns their number.</summary>
+    /// <summary>Posts items in order until the mailbox is full, and returns the number of items posted.</summary>
     /// <param name="items">The items.</param>
-    /// <param name="isLast">Whether the caller is about to await, as in <see cref="TryPostLast"/>.</param>
+    /// <param name="isLast">
+    /// Whether the caller is about to await. If so, a waiting reader may resume on the caller's thread; see <see cref="TryPostLast"/>.
+    /// </param>
     internal int PostMany(ReadOnlySpan<T> items, bool isLast)
     {
         PendingRead woken;
@@ -31,7 +33,9 @@ public sealed partial class Mailbox<T>
         return posted;
     }
 
-    /// <summary>Reads the oldest items and returns their number. It stops early when it has admitted a waiting writer.</summary>
+    /// <summary>
+    /// Reads the oldest items and returns the number of items read. Stops early if removing an item unblocks a waiting writer.
+    /// </summary>
     internal int ReadMany(Span<T> items)
     {
         Writer? admitted = null;

@@ -91,21 +91,21 @@ public sealed partial class Mailbox<T>
     public bool TryPost(T item) => PostMany([item], isLast: false) == 1;
 
     /// <summary>
-    /// Posts an item like <see cref="TryPost"/>, for a caller that is about to await. A waiting reader then continues
-    /// on the caller's thread, instead of being queued to the thread pool.
+    /// Posts an item like <see cref="TryPost"/>, but lets a waiting reader resume on the current thread when the caller next awaits. This
+    /// avoids queuing the reader to the thread pool.
     /// </summary>
     /// <remarks>
-    /// The caller must do little work before its next await, because that work delays the reader. The method behaves
-    /// like <see cref="TryPost"/> if the caller was not resumed by a wait from this library, or if the scheduler is not
-    /// the default one.
+    /// Call this method only shortly before an await, because the reader cannot run until then. The optimization applies only with the
+    /// default scheduler, and only if the caller was itself resumed by a mailbox, signal or completion from this library. Otherwise the
+    /// method behaves like <see cref="TryPost"/>.
     /// </remarks>
     /// <param name="item">The item.</param>
     /// <returns>False if the mailbox is full or completed, or if other writers are waiting.</returns>
     public bool TryPostLast(T item) => PostMany([item], isLast: true) == 1;
 
     /// <summary>
-    /// Posts an item even if the mailbox is full. Use this for a writer that must not wait and limits its items by
-    /// other means. Waiting writers continue to wait until there is free capacity.
+    /// Posts an item even if that exceeds the capacity. Use this method if the caller cannot wait and enforces its own limit on queued
+    /// items. Waiting writers continue to wait until there is free capacity.
     /// </summary>
     /// <param name="item">The item.</param>
     /// <returns>False if the mailbox was completed.</returns>
@@ -228,7 +228,7 @@ public sealed partial class Mailbox<T>
                     return ValueTask.FromException<T>(_error ?? new MailboxCompletedException());
                 StartReading(PendingRead.ForItem);
                 _item.Token = cancellationToken;
-                item = default!; // not used: the wait below yields it
+                item = default!; // unused: the pending read returns the item
                 admitted = null;
             }
             else
@@ -296,7 +296,8 @@ public sealed partial class Mailbox<T>
     }
 
     /// <summary>
-    /// Stores an item, unless it can be handed directly to a waiting reader, and returns the read to wake. The caller holds the lock.
+    /// Stores an item, unless a pending ReadAsync call can take the item directly. Returns the kind of pending read that the caller must
+    /// complete. The caller holds the lock.
     /// </summary>
     private PendingRead Accept(T item)
     {
@@ -349,7 +350,10 @@ public sealed partial class Mailbox<T>
         _head = 0;
     }
 
-    /// <summary>Removes the oldest item and admits the first waiting writer. The caller holds the lock.</summary>
+    /// <summary>
+    /// Removes the oldest item. If that frees capacity, stores the first waiting writer's item and returns the writer in
+    /// <paramref name="admitted"/>. The caller holds the lock.
+    /// </summary>
     private T Take(out Writer? admitted)
     {
         var item = _buffer[_head];
@@ -386,7 +390,9 @@ public sealed partial class Mailbox<T>
         return writer;
     }
 
-    /// <summary>The reader's pending wait, either for readiness or for an item. An awaited item bypasses the ring buffer.</summary>
+    /// <summary>
+    /// A pending WaitToReadAsync or ReadAsync call. A pending ReadAsync call receives its item directly, without using the ring buffer.
+    /// </summary>
     private sealed class ReaderWait<TResult>(Mailbox<T> owner, PendingRead reading) : WaitSource<TResult>(owner._scheduler)
     {
         /// <summary>True from the start of the wait until its result is consumed. Guarded by the owner's lock.</summary>

@@ -2,10 +2,13 @@ using System.ComponentModel;
 
 namespace Mosaik.Waiting;
 
-/// <summary>Distinguishes the work of a node, which must continue while the thread pool is starved, from the work of the application.</summary>
+/// <summary>
+/// Marks code as <em>node work</em>: Mosaik's internal processing, which must keep running while the thread pool is starved. During
+/// starvation, node work moves to a dedicated standby thread. Application code keeps waiting for the thread pool.
+/// </summary>
 /// <remarks>
-/// The same wait may be awaited by a node's loop or, through any number of Mosaik's async methods, by the application. Only the root of
-/// the call chain decides, so the root puts a marker into its execution context. The standby thread runs only marked work.
+/// A Mosaik async method can be called both by a node's internal loop and by the application, so the method itself cannot tell whether it
+/// is node work. The code at the root of the call chain therefore sets an async-local marker, which flows to everything that it calls.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class NodeWork
@@ -16,15 +19,16 @@ public static class NodeWork
     private static List<Action>? DeferredRegistrations, SpareRegistrations;
 
     /// <summary>
-    /// Not null while a blocking call is starting its operation on this thread. Waits add their registration here, so that none resumes
-    /// before the async methods above it have awaited each other: the runtime queues a continuation to the pool if it loses that race.
+    /// While Block is starting an operation on this thread, the list of postponed continuation registrations; otherwise null. Postponing
+    /// them prevents an inner async method from resuming while its callers are still attaching their continuations. If a task completes
+    /// during that window, the runtime queues the caller's continuation to the thread pool, which may be starved.
     /// </summary>
     internal static List<Action>? Deferred => DeferredRegistrations;
 
     /// <summary>Whether the calling code is node work.</summary>
     internal static bool IsCurrent => Marker.Value is not null;
 
-    /// <summary>Marks the calling code and all async methods that it starts, until the scope is disposed.</summary>
+    /// <summary>Marks the calling code, and all async methods that it starts, as node work until the scope is disposed.</summary>
     internal static Scope Enter()
     {
         var scope = new Scope(Marker.Value);
@@ -32,10 +36,10 @@ public static class NodeWork
         return scope;
     }
 
-#pragma warning disable VSTHRD002 // these methods implement synchronous interfaces, and what they wait for does not need the caller's thread
+#pragma warning disable VSTHRD002 // blocking is required by synchronous interfaces, and the operation never needs the blocked thread
     /// <summary>
-    /// Blocks on an operation that runs no application code. The operation counts as node work, so it completes even if all threads of
-    /// the pool are blocked in this method.
+    /// Runs an async operation as node work and blocks until it completes. The operation completes even if every thread pool thread is
+    /// blocked in this method. The operation must not run application code.
     /// </summary>
     public static T Block<T>(Func<ValueTask<T>> operation)
     {
@@ -52,7 +56,7 @@ public static class NodeWork
         return task.GetAwaiter().GetResult();
     }
 
-    /// <summary>Blocks on an operation without a result, like the other overload.</summary>
+    /// <summary>Runs an async operation that has no result as node work, and blocks until it completes.</summary>
     public static void Block(Func<Task> operation)
     {
         using var scope = Enter();
@@ -63,11 +67,14 @@ public static class NodeWork
     }
 #pragma warning restore VSTHRD002
 
-    /// <summary>Cancels a token that the application holds. The token changes immediately, but its callbacks never run on the standby thread.</summary>
+    /// <summary>
+    /// Cancels a token on which the application may have registered callbacks. The token is canceled immediately. If this method is called
+    /// on the standby thread, the callbacks run on the thread pool instead.
+    /// </summary>
     /// <exception cref="AggregateException">A callback threw an exception.</exception>
     public static async Task CancelForApplicationAsync(CancellationTokenSource source)
     {
-        Marker.Value = null; // an async method does not change its caller's context
+        Marker.Value = null; // clears the marker for this async method only, not for its caller
         if (StandbyThread.IsCurrent)
             await source.CancelAsync().ConfigureAwait(false);
         else

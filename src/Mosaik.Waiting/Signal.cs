@@ -43,14 +43,20 @@ public sealed class Signal
             _waiter.Succeed(true);
     }
 
-    /// <summary>Sets the signal, and queues the waiter after all other work, so that it can batch what that work adds.</summary>
+    /// <summary>
+    /// Sets the signal, and queues the waiter behind all pending thread pool work. The waiter can then process the results of that work in
+    /// one batch.
+    /// </summary>
     internal void SetDeferred()
     {
         if (TryCompleteWait())
             _waiter.SucceedDeferred(true);
     }
 
-    /// <summary>Sets the signal for a caller that is about to await. The waiter then continues on this thread (<see cref="ContinuationChain"/>).</summary>
+    /// <summary>
+    /// Sets the signal, and lets the waiter resume on the current thread when the caller next awaits (see <see cref="ContinuationChain"/>).
+    /// Call this method only shortly before an await.
+    /// </summary>
     internal void SetNext()
     {
         if (TryCompleteWait())
@@ -73,8 +79,8 @@ public sealed class Signal
 
     /// <summary>Waits until the signal is set or a timeout elapses.</summary>
     /// <param name="timeout">
-    /// How long to wait. <see cref="Timeout.InfiniteTimeSpan"/> waits indefinitely. Zero or any other negative value
-    /// consumes a signal that is already set, without waiting.
+    /// How long to wait, or <see cref="Timeout.InfiniteTimeSpan"/> to wait indefinitely. With zero or any other negative timeout, the
+    /// method returns immediately, and consumes the signal if it is set.
     /// </param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>True if the signal was set; false if the timeout elapsed first.</returns>
@@ -156,8 +162,8 @@ public sealed class Signal
                 }
             }
 
-            // The timer fired too soon, for example for an earlier wait, so restart it. If another wait has started meanwhile, this
-            // overwrote its due time, and the loop repeats.
+            // The timeout has not elapsed yet (the timer may have been set for an earlier wait), so restart the timer. If a new wait starts
+            // concurrently, the restart can overwrite the new wait's due time. In that case, loop to set the timer again.
             StartTimer(left);
             lock (_lock)
             {
@@ -169,7 +175,7 @@ public sealed class Signal
         _waiter.Succeed(false);
     }
 
-    /// <summary>The reusable source of the single pending wait.</summary>
+    /// <summary>The reusable ValueTask source for the pending wait.</summary>
     private sealed class Waiter(Signal owner, TaskScheduler scheduler) : WaitSource<bool>(scheduler)
     {
         protected override void TryCancel(CancellationToken token)

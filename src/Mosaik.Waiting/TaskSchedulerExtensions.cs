@@ -4,25 +4,25 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// Starts async loops that stay on a given scheduler and do not capture the caller's execution context (see
-/// <see cref="CallerContext"/>). On the default scheduler, the loops continue while the thread pool is starved.
+/// Starts async methods on a given scheduler, without capturing the caller's execution context (see <see cref="CallerContext"/>). On the
+/// default scheduler, the methods are marked as Mosaik's internal work (<see cref="NodeWork"/>), which moves to a dedicated standby thread
+/// while the thread pool is starved.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class TaskSchedulerExtensions
 {
     /// <summary>
-    /// HideScheduler keeps all awaits on a single-threaded scheduler, whether or not they capture the context. Without it,
-    /// <see cref="TaskScheduler.Current"/> is not the default, and the runtime queues <c>ConfigureAwait(false)</c> continuations to the
-    /// thread pool instead of running them inline.
+    /// HideScheduler makes <see cref="TaskScheduler.Current"/> return the default scheduler inside the task. The runtime then runs
+    /// <c>ConfigureAwait(false)</c> continuations inline, so they stay on a custom scheduler's thread. Without this option, the runtime
+    /// would queue them to the thread pool.
     /// </summary>
     internal const TaskCreationOptions Options =
         TaskCreationOptions.DenyChildAttach | TaskCreationOptions.HideScheduler;
 
     /// <summary>
-    /// Starts an async method on a scheduler. The method stays on that scheduler as long as it awaits only
-    /// <see cref="Mailbox{T}"/>, <see cref="Signal"/>, <see cref="Completion{T}"/>, timers of its time provider, and
-    /// async methods that do the same. Inside the method, <see cref="TaskScheduler.Current"/> is the default scheduler,
-    /// so new tasks must specify their scheduler explicitly.
+    /// Starts an async method on a scheduler. The method stays on that scheduler as long as it awaits, directly or indirectly, only
+    /// <see cref="Mailbox{T}"/>, <see cref="Signal"/>, <see cref="Completion{T}"/> and its time provider's timers. Inside the method,
+    /// <see cref="TaskScheduler.Current"/> is the default scheduler, so new tasks must specify their scheduler explicitly.
     /// </summary>
     /// <param name="scheduler">The scheduler to run the method on.</param>
     /// <param name="body">The method.</param>
@@ -33,7 +33,7 @@ public static class TaskSchedulerExtensions
         return Launch(ForNodeWork(scheduler), IsForApplication(scheduler) ? () => RunThenLeaveStandbyAsync(body) : body).Unwrap();
     }
 
-    /// <summary>Starts an async method that returns a result on a scheduler, like the non-generic overload.</summary>
+    /// <summary>Starts an async method on a scheduler and returns the method's result. Otherwise the same as the non-generic overload.</summary>
     /// <typeparam name="T">The type of the result.</typeparam>
     /// <param name="scheduler">The scheduler to run the method on.</param>
     /// <param name="body">The method.</param>
@@ -45,7 +45,8 @@ public static class TaskSchedulerExtensions
     }
 
     /// <summary>
-    /// Starts an async method without returning a task. The method must not throw, and must report its own completion.
+    /// Starts an async method in fire-and-forget mode. No task is returned, so the method must not throw and must signal its own
+    /// completion.
     /// </summary>
     /// <param name="scheduler">The scheduler to run the method on.</param>
     /// <param name="body">The method.</param>
@@ -55,12 +56,18 @@ public static class TaskSchedulerExtensions
         _ = Launch(ForNodeWork(scheduler), body);
     }
 
-    /// <summary>Starts an async method that calls the application. Unlike <see cref="NodeWork"/>, it waits while the thread pool is starved.</summary>
+    /// <summary>
+    /// Starts an async method that runs application code. The method never moves to the standby thread, so thread pool starvation delays
+    /// it.
+    /// </summary>
     internal static Task StartForApplication(this TaskScheduler scheduler, Func<Task> body) => Launch(scheduler, body).Unwrap();
 
     private static TaskScheduler ForNodeWork(TaskScheduler scheduler) => scheduler == TaskScheduler.Default ? NodeScheduler.Instance : scheduler;
 
-    /// <summary>Whether the application may await the task. A task runs its continuation on the thread that completes it.</summary>
+    /// <summary>
+    /// Whether the task must not complete on the standby thread. This is the case if the caller is application code, because the caller's
+    /// continuation runs on the thread that completes the task.
+    /// </summary>
     private static bool IsForApplication(TaskScheduler scheduler) => scheduler == TaskScheduler.Default && !NodeWork.IsCurrent;
 
     private static async Task RunThenLeaveStandbyAsync(Func<Task> body)

@@ -4,15 +4,15 @@ using System.Threading.Tasks.Sources;
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// A reusable <c>ValueTask</c> source. Unlike <c>ManualResetValueTaskSourceCore</c>, it ignores the awaiter's scheduling context and always
-/// posts continuations to the scheduler passed to its constructor. This keeps a node's work on its scheduler, so that a simulation can
-/// replay it.
+/// A reusable <c>ValueTask</c> source that represents one pending operation (a wait) at a time. Unlike
+/// <c>ManualResetValueTaskSourceCore</c>, it ignores the awaiter's scheduling context and always posts continuations to the scheduler
+/// passed to its constructor. All of a node's work therefore runs on one scheduler, which makes simulations deterministic.
 /// </summary>
 /// <remarks>
-/// The owner starts a wait under its lock, and returns a <see cref="ValueTask{T}"/> with the current version. Exactly one of success,
-/// cancellation or timeout completes the wait, decided under the owner's lock. The awaiter calls GetResult once, which increments the
-/// version and releases the source. A cancellation callback that arrives after the source was reused cancels the new wait if it has the
-/// same token, and is otherwise ignored.
+/// The owner (for example a mailbox or a signal) starts a wait under its own lock, and returns a <see cref="ValueTask{T}"/> with the
+/// current version. Success, cancellation and timeout can race, so the owner uses that lock to ensure that only one of them completes the
+/// wait. The awaiter calls GetResult once, which increments the version and makes the source reusable. A cancellation callback can arrive
+/// after the source has been reused. Such a callback is ignored unless the new wait uses the same token.
 /// </remarks>
 internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, IPoolWork
 {
@@ -74,7 +74,8 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     }
 
     /// <summary>
-    /// Completes the wait. The awaiter runs later on this thread if the thread is collecting continuations, and is otherwise queued.
+    /// Completes the wait. If this thread has called <see cref="ContinuationChain.BeginCollecting"/>, the awaiter may be saved to run later
+    /// on this thread. Otherwise the awaiter is queued.
     /// </summary>
     internal void SucceedCollected(T result)
     {
@@ -82,14 +83,16 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             Post();
     }
 
-    /// <summary>Completes the wait, and queues the awaiter after all pending work instead of in this thread's local queue.</summary>
+    /// <summary>
+    /// Completes the wait, and queues the awaiter at the end of the thread pool's global queue instead of in this thread's local queue.
+    /// </summary>
     internal void SucceedDeferred(T result)
     {
         if (SetResult(result))
             Post(preferLocal: false);
     }
 
-    /// <summary>Completes the wait and runs the awaiter inline, unless it belongs to a custom scheduler.</summary>
+    /// <summary>Completes the wait and runs the awaiter inline. With a custom scheduler, the awaiter is queued instead.</summary>
     internal void SucceedInline(T result)
     {
         if (!SetResult(result))
@@ -209,7 +212,8 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     private ValueTaskSourceStatus GetStatus(short token)
     {
         CheckVersion(token);
-        // Check both fields: if the source were released between the two writes of MarkCompleted, the sentinel would land in the next wait.
+        // Report completion only after MarkCompleted has written both fields. Otherwise the source could be reused between the two writes,
+        // and the second write would mark the next wait as completed.
         if (Volatile.Read(ref _continuation) is null || !_completed)
             return ValueTaskSourceStatus.Pending;
         return _error switch
@@ -227,7 +231,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
             throw new InvalidOperationException("The ValueTask has not completed. Await it instead of blocking on it.");
         var result = _result!; // set by Succeed, unused when _error is set
         var error = _error;
-        // Never waits for a callback that is running: such a callback may be waiting for the owner's lock.
+        // Use Unregister instead of Dispose. Dispose waits for a running callback, which may itself be waiting for the owner's lock.
         _registration.Unregister();
         _registration = default;
         Token = default;

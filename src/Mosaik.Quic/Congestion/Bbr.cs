@@ -9,7 +9,7 @@ internal enum BbrPhase
     /// <summary>Drains the queue that built up during startup.</summary>
     Drain,
 
-    /// <summary>Sends at the estimated bandwidth, except for one round trip in eight at 125% and the next at 75%.</summary>
+    /// <summary>Cycles through eight round trips: one at 125% of the estimated bandwidth, one at 75%, and six at 100%.</summary>
     ProbeBandwidth,
 
     /// <summary>Briefly reduces the bytes in flight to measure the RTT without queuing delay.</summary>
@@ -19,11 +19,12 @@ internal enum BbrPhase
 /// <summary>BBR (draft-cardwell-iccrg-bbr-congestion-control-00): sends at the path's measured delivery rate.</summary>
 /// <remarks>
 /// <para>BBR models the path with two values: the maximum delivery rate over ten round trips and the minimum RTT over ten seconds. Their
-/// product is the bandwidth-delay product (BDP). Packets are paced at that rate times the gain of the <see cref="BbrPhase"/>. The window is
-/// only a safeguard: twice the BDP, plus the measured ACK aggregation.</para> <para>Isolated losses are ignored. Two rules come from later
-/// versions of BBR. First, a round trip with heavy loss (here 10%) ends startup and lowers a window ceiling, which each probe raises again;
-/// this protects shallow buffers. Second, the RTT is probed with half the BDP in flight instead of four datagrams.</para> <para>BBR does
-/// not react to ECN, so its packets are not marked.</para>
+/// product is the bandwidth-delay product (BDP). The pacing rate is the maximum delivery rate multiplied by a gain that depends on the
+/// <see cref="BbrPhase"/>. The congestion window is only a safeguard. It is twice the BDP, plus an allowance for ACKs that arrive in
+/// bursts.</para> <para>Isolated losses are ignored. Two rules come from later versions of BBR. First, a round trip with more than 10% loss
+/// ends startup and lowers an upper limit on the window, to avoid overflowing shallow buffers. Each bandwidth probe raises the limit again.
+/// Second, the RTT is probed with half the BDP in flight instead of four datagrams.</para> <para>BBR does not react to ECN, so its packets
+/// are not marked.</para>
 /// </remarks>
 internal sealed class Bbr : CongestionController
 {
@@ -62,7 +63,7 @@ internal sealed class Bbr : CongestionController
     /// <summary>The estimated bandwidth of the path.</summary>
     public double BytesPerSecond => _bandwidth.Value * TimeSpan.TicksPerSecond;
 
-    /// <summary>The minimum RTT, but at least the timer granularity, which the window must cover.</summary>
+    /// <summary>The minimum RTT, raised to the timer granularity if necessary, because the window must last until the next timer tick.</summary>
     private TimeSpan RoundTrip => _roundTrip is { Shortest: var shortest } && shortest > Pacer.MinPacedRtt ? shortest : Pacer.MinPacedRtt;
 
     private long BandwidthDelayProduct => (long)(_bandwidth.Value * RoundTrip.Ticks);
@@ -139,7 +140,10 @@ internal sealed class Bbr : CongestionController
         _round = (_round.Number + 1, _rate.Delivered, 0);
     }
 
-    /// <summary>Radio links and busy receivers acknowledge in bursts; the window has to bridge the pauses between them.</summary>
+    /// <summary>
+    /// Measures how many more bytes were acknowledged than the bandwidth estimate predicts. Radio links and busy receivers send ACKs in
+    /// bursts, so the window needs these extra bytes to keep sending between bursts.
+    /// </summary>
     private void MeasureBurst(TimeSpan now, long bytes)
     {
         var expected = _bandwidth.Value * (now - _burst.Start).Ticks;

@@ -1,13 +1,13 @@
 namespace Mosaik.Quic.Congestion;
 
-/// <summary>The congestion window of one path and the bytes in flight against it (RFC 9002 §7).</summary>
+/// <summary>Tracks the congestion window and the bytes in flight of one path (RFC 9002 §7).</summary>
 /// <remarks>
-/// Call order: <see cref="OnPacketSent"/>, then <see cref="OnPacketRemoved"/> when the packet leaves flight. For each ACK frame, call
-/// <see cref="OnLost"/> before <see cref="OnAcknowledged"/>.
+/// For each packet, call <see cref="OnPacketSent"/>, and then <see cref="OnPacketRemoved"/> when the packet is no longer in flight. For
+/// each ACK frame, call <see cref="OnLost"/> before <see cref="OnAcknowledged"/>.
 /// </remarks>
 internal abstract class CongestionController
 {
-    /// <summary>Every path carries datagrams of this size (RFC 9000 §14).</summary>
+    /// <summary>The datagram size that every path must support (RFC 9000 §14).</summary>
     public const int SmallestDatagramSize = 1200;
 
     /// <summary>Caps the initial window of ten datagrams (RFC 9002 §7.2).</summary>
@@ -35,7 +35,7 @@ internal abstract class CongestionController
     /// <summary>Bytes that may be in flight.</summary>
     public long Window { get; protected set; }
 
-    /// <summary>Slow start ends at this window; <see cref="long.MaxValue"/> before the first loss.</summary>
+    /// <summary>The window size at which slow start ends; initially <see cref="long.MaxValue"/>.</summary>
     public long SlowStartThreshold { get; protected set; } = long.MaxValue;
 
     /// <summary>Bytes of packets that count as in flight and are neither acknowledged nor lost.</summary>
@@ -71,7 +71,7 @@ internal abstract class CongestionController
     /// <summary>Whether the window has been fully used since this flag was last cleared.</summary>
     protected bool WasUsed { get; set; }
 
-    /// <summary>A packet that counts as in flight was sent.</summary>
+    /// <summary>Records a sent packet that counts toward the bytes in flight.</summary>
     public void OnPacketSent(TimeSpan now, int size)
     {
         if (BytesInFlight == 0)
@@ -85,7 +85,7 @@ internal abstract class CongestionController
             : BytesInFlight + (long)UnusedDatagramsAllowed * MaxDatagramSize >= Window;
     }
 
-    /// <summary>Removes a packet from flight because it was acknowledged, lost or discarded.</summary>
+    /// <summary>Subtracts an acknowledged, lost or discarded packet from the bytes in flight.</summary>
     public void OnPacketRemoved(int size)
     {
         BytesInFlight -= size;
@@ -93,7 +93,7 @@ internal abstract class CongestionController
             throw new InvalidOperationException("More bytes were removed than were in flight.");
     }
 
-    /// <summary>Whether acknowledging a packet may grow the window: only if it was sent after the last reduction.</summary>
+    /// <summary>Whether a packet was sent after the last window reduction. Only ACKs for such packets may grow the window.</summary>
     public bool MayGrow(TimeSpan timeSent) => RecoveryStart is null || timeSent > RecoveryStart;
 
     /// <summary>Handles newly acknowledged packets.</summary>
@@ -118,10 +118,10 @@ internal abstract class CongestionController
     {
     }
 
-    /// <summary>Everything was lost for three probe timeouts: start again from the minimum (RFC 9002 §7.6.2).</summary>
+    /// <summary>Resets the window to its minimum after all packets sent during three probe timeouts were lost (RFC 9002 §7.6.2).</summary>
     public abstract void OnPersistentCongestion();
 
-    /// <summary>Called when the application has not filled the window since the last ACK that grew it.</summary>
+    /// <summary>Called when the application sends too little data to fill the window.</summary>
     protected virtual void OnUnusedWindow(TimeSpan now)
     {
     }

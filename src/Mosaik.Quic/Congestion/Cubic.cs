@@ -3,14 +3,14 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>CUBIC (RFC 9438), the default controller.</summary>
 /// <remarks>
-/// <para>Windows in the formulas are in datagrams. After a reduction the window follows W(t) = C·(t − K)³ + W_max, where t is the time
-/// since congestion avoidance began, W_max is the window before the reduction, and K is the time to reach W_max again. For each
-/// acknowledged window, the window grows by W(t + RTT) − window, but by at most half (§4.2, §4.4, §4.5). If the Reno-friendly estimate
-/// W_est is larger, the window is W_est (§4.3). A reduction multiplies the window by β = 0.7. If the window had not reached W_max, W_max
-/// becomes (1 + β)/2 of the window, to release bandwidth (fast convergence, §4.7).</para> <para>Unlike §4.6, a reduction starts from the
-/// window instead of the bytes in flight. The window never grows while it is unused, so it cannot be stale, and lost packets that already
-/// left flight do not count twice. Application-limited time is excluded from t (§5.8). After persistent congestion, congestion avoidance
-/// restarts with K = 0 and W_max = window (§4.8).</para>
+/// <para>The formulas measure windows in datagrams. After a reduction the window follows W(t) = C·(t − K)³ + W_max, where t is the time
+/// since congestion avoidance began, W_max is the window before the reduction, and K is the time to reach W_max again. In each round trip,
+/// the window grows toward W(t + RTT), but by at most 50% (§4.2, §4.4, §4.5). If the Reno-friendly estimate W_est exceeds W(t), the window
+/// is set to W_est instead (§4.3). A reduction multiplies the window by β = 0.7. If the window had not reached W_max, W_max becomes (1 +
+/// β)/2 of the window, to release bandwidth (fast convergence, §4.7).</para> <para>§4.6 computes a reduction from the bytes in flight, but
+/// this class computes it from the window. This is safe because the window never grows while it is unused. It also avoids counting a loss
+/// twice, because lost packets have already been subtracted from the bytes in flight. Application-limited time is excluded from t (§5.8).
+/// After persistent congestion, congestion avoidance restarts with K = 0 and W_max = window (§4.8).</para>
 /// </remarks>
 internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(maxDatagramSize)
 {
@@ -107,7 +107,7 @@ internal sealed class Cubic(int maxDatagramSize = 1200) : LossBasedController(ma
         _renoWindow = Window;
         if (_maxWindow <= Window)
         {
-            // Slow start went beyond the old maximum, or there is none: begin on the plateau.
+            // W_max is unknown, or slow start has already exceeded it. Start at the flat part of the curve (K = 0).
             _maxWindow = Window;
             _originSeconds = 0;
         }

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Congestion;
 
-/// <summary>Measures how fast a path delivers (draft-cheng-iccrg-delivery-rate-estimation).</summary>
+/// <summary>Estimates the delivery rate of a path (draft-cheng-iccrg-delivery-rate-estimation).</summary>
 /// <remarks>
 /// Each send records a snapshot of the bytes delivered so far. When the packet is acknowledged, the rate is the bytes delivered since the
 /// snapshot, divided by the longer of the send interval and the ACK interval. Packets sent at the same time share a snapshot, so no
@@ -11,7 +11,7 @@ namespace Mosaik.Quic.Congestion;
 internal sealed class DeliveryRate
 {
     private readonly Queue<DeliverySnapshot> _snapshots = new();
-    private DeliverySnapshot _newest = new() { SentAt = TimeSpan.MinValue };    // last acknowledged; kept for later ACKs of its batch
+    private DeliverySnapshot _newest = new() { SentAt = TimeSpan.MinValue };    // last snapshot used; later ACKs may need it again
     private TimeSpan _lastSnapshotAt = TimeSpan.MinValue;
     private TimeSpan _deliveredAt;
     private TimeSpan _deliveredSentAt;      // send time of the most recently delivered packet

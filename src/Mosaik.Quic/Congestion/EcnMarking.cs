@@ -2,10 +2,10 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>ECN validation for one path: decides from the peer's ECN counts whether to mark packets (RFC 9000 §13.4.2).</summary>
 /// <remarks>
-/// The first <see cref="TestPackets"/> packets are marked ECT(0). Once one is acknowledged with consistent counts, all packets are marked.
-/// Validation fails if the counts are missing or too small (a middlebox clears the mark), if they include marks that were never sent, or if
-/// no marked packet arrives (a middlebox drops them). A full buffer also drops dozens of packets in a row, so a validated path counts
-/// rounds of loss instead of lost packets.
+/// The first <see cref="TestPackets"/> packets are marked ECT(0). Once a marked packet is acknowledged with consistent ECN counts, all
+/// further packets are marked. Validation fails if the counts are missing or too small (a middlebox clears the mark), if the counts include
+/// marks that were never sent, or if marked packets keep getting lost (a middlebox drops them). Ordinary congestion can also drop dozens of
+/// consecutive packets, so after validation a burst of losses counts only once; see <see cref="LostRounds"/>.
 /// </remarks>
 internal sealed class EcnMarking
 {
@@ -16,8 +16,8 @@ internal sealed class EcnMarking
     public const int LostTestPackets = 3;
 
     /// <summary>
-    /// The number of consecutive loss rounds that disable marking on a validated path, whose route may have changed. A loss starts a new
-    /// round if the packet was sent after the previous loss was detected.
+    /// The number of consecutive loss rounds after which marking is disabled on a validated path. Such losses suggest that the route has
+    /// changed. A loss starts a new round if the packet was sent after the previous loss was detected.
     /// </summary>
     public const int LostRounds = 3;
 
@@ -32,17 +32,17 @@ internal sealed class EcnMarking
 
     public bool IsTesting => !HasFailed && !_hasPassed;
 
-    /// <summary>Whether the next packets are to be marked.</summary>
+    /// <summary>Whether outgoing packets should be marked ECT(0).</summary>
     public bool ShouldMark => !HasFailed && (_hasPassed || _tested < TestPackets);
 
-    /// <summary>A marked packet was sent.</summary>
+    /// <summary>Records that a marked packet was sent.</summary>
     public void OnSent()
     {
         if (!_hasPassed)
             _tested++;
     }
 
-    /// <summary>A marked packet that was sent at <paramref name="sentAt"/> counts as lost.</summary>
+    /// <summary>Records the loss of a marked packet that was sent at <paramref name="sentAt"/>.</summary>
     public void OnLost(TimeSpan now, TimeSpan sentAt)
     {
         if (_hasPassed && sentAt <= _lossNoticedAt)
@@ -51,7 +51,7 @@ internal sealed class EcnMarking
         _markedPacketsLost |= ++_consecutiveLosses >= (_hasPassed ? LostRounds : LostTestPackets);
     }
 
-    /// <summary>Restarts the test after spurious losses. A failure caused by invalid counts remains.</summary>
+    /// <summary>Restarts validation after losses turned out to be spurious. Does not clear a failure caused by invalid ECN counts.</summary>
     public void OnLossesUndone()
     {
         _markedPacketsLost = false;

@@ -1,10 +1,11 @@
 namespace Mosaik.Quic.Congestion;
 
-/// <summary>Ends the first slow start before the queue of the bottleneck overflows (HyStart++, RFC 9406).</summary>
+/// <summary>Ends the first slow start before the bottleneck queue overflows (HyStart++, RFC 9406).</summary>
 /// <remarks>
-/// When a round's minimum RTT exceeds the previous round's by an eighth (clamped to 4–16 ms), a queue is building up. Conservative slow
-/// start then grows the window at a quarter of the rate, and ends slow start after five rounds. If the RTT drops again, the increase was
-/// jitter and normal slow start resumes. Packets are paced, so growth per ACK needs no limit (§4.3).
+/// A queue is assumed to be building up when the minimum RTT rises by one eighth (clamped to 4–16 ms) from one round trip to the next. The
+/// sender then enters conservative slow start, which grows the window at a quarter of the normal rate and ends slow start after five
+/// rounds. If the RTT drops again, the increase is treated as jitter and normal slow start resumes. Packets are paced, so the growth per
+/// ACK does not need to be limited (§4.3).
 /// </remarks>
 internal sealed class HyStart
 {
@@ -33,7 +34,7 @@ internal sealed class HyStart
     /// <summary>Returns the window increase for <paramref name="bytes"/> acknowledged bytes.</summary>
     public long GrowthFor(long bytes) => IsConservative ? Math.Max(1, bytes / ConservativeDivisor) : bytes;
 
-    /// <summary>A round trip has passed.</summary>
+    /// <summary>Starts a new round. Called once per round trip.</summary>
     public void OnRound()
     {
         if (IsConservative)
@@ -41,7 +42,7 @@ internal sealed class HyStart
         (_lastRoundMinRtt, _currentRoundMinRtt, _samples) = (_currentRoundMinRtt, TimeSpan.MaxValue, 0);
     }
 
-    /// <summary>A round-trip time was measured in this round.</summary>
+    /// <summary>Records an RTT sample for the current round.</summary>
     public void OnSample(TimeSpan rtt)
     {
         if (rtt < _currentRoundMinRtt)

@@ -2,12 +2,12 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>Base class for controllers that treat every loss as congestion (RFC 9002 §7.3, appendix B).</summary>
 /// <remarks>
-/// <para>This class implements slow start (the first time with <see cref="HyStart"/>), the recovery period (packets sent before it began
-/// neither grow nor reduce the window), and the collapse to <see cref="CongestionController.MinimumWindow"/> on persistent congestion. The
-/// subclass defines the growth in congestion avoidance and the size of a reduction.</para> <para>The window grows only while it is used. It
-/// counts as used if, during this round trip or the last, the bytes in flight reached half the window in slow start, or came within three
-/// datagrams of it afterwards. Callers therefore need not report that they ran out of data, and processing many ACKs between two sends is
-/// not mistaken for an idle application.</para>
+/// <para>This class implements slow start, the recovery period, and the reset to <see cref="CongestionController.MinimumWindow"/> on
+/// persistent congestion. The first slow start uses <see cref="HyStart"/>. Packets sent before a recovery period began neither grow nor
+/// reduce the window. The subclass defines the growth in congestion avoidance and the size of a reduction.</para> <para>The window grows
+/// only if it was fully used during the current or the previous round trip. In slow start, this means that the bytes in flight reached half
+/// the window. Afterwards, it means that at most three datagrams of the window were left. With this rule, callers do not have to report
+/// that they ran out of data, and a run of ACKs between two sends does not make the application look idle.</para>
 /// </remarks>
 internal abstract class LossBasedController(int maxDatagramSize) : CongestionController(maxDatagramSize)
 {

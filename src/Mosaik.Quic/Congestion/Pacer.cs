@@ -2,12 +2,14 @@ namespace Mosaik.Quic.Congestion;
 
 /// <summary>Spreads packets over the round trip (RFC 9002 §7.7).</summary>
 /// <remarks>
-/// <para>A token bucket fills at 1.25 × window / smoothed RTT. It holds 2 ms of tokens (10 to 64 datagrams) and starts full. The budget
-/// applies to a whole batch, so a segmented send is never interrupted. When less than a datagram is left, the bucket must first refill to a
-/// quantum (2 ms, 1–10 datagrams), so that a fast path sends few large batches. Below a smoothed RTT of 1 ms there is no pacing: timers
-/// would cost more than bursts.</para> <para>Call <see cref="Budget"/> before a batch and <see cref="OnSent"/> after it. If the budget is
-/// zero, wait until <see cref="NextSendTime"/>. ACK-only packets are exempt, because the ACKs for a fast download would exceed the
-/// receiver's pacing rate. Probes need no budget either, but are counted and may make the bucket negative.</para>
+/// <para>The pacer is a token bucket that fills at 1.25 × window / smoothed RTT. The bucket holds 2 ms of tokens (10 to 64 datagrams) and
+/// starts full. The budget is checked once per batch of datagrams, so a batch is never interrupted. When the tokens no longer cover one
+/// datagram, sending pauses until the bucket has refilled to a threshold called the quantum (2 ms of tokens, 1 to 10 datagrams). A fast
+/// path therefore sends a few large batches instead of many small batches. Pacing is disabled below a smoothed RTT of 1 ms, where the timer
+/// overhead would outweigh the benefit.</para> <para>Call <see cref="Budget"/> before a batch and <see cref="OnSent"/> after it. If the
+/// budget is zero, wait until <see cref="NextSendTime"/>. ACK-only packets are not paced, because the ACKs for a fast download would exceed
+/// the receiver's pacing rate. Probe packets are sent regardless of the budget, but they consume tokens, so the token count can become
+/// negative.</para>
 /// </remarks>
 internal sealed class Pacer
 {
@@ -24,7 +26,8 @@ internal sealed class Pacer
     public static readonly TimeSpan BurstTime = TimeSpan.FromMilliseconds(2);
 
     /// <summary>
-    /// Replaces <see cref="BurstTime"/> when the controller sets an exact rate, which has no gain to compensate for late timers.
+    /// Replaces <see cref="BurstTime"/> when the congestion controller sets the pacing rate. <see cref="Gain"/> is not applied to such a
+    /// rate, so a larger bucket is needed to catch up after a late timer.
     /// </summary>
     public static readonly TimeSpan ExactBurstTime = TimeSpan.FromMilliseconds(8);
 
@@ -43,7 +46,10 @@ internal sealed class Pacer
     /// <summary>Bytes a full bucket holds.</summary>
     public long Capacity => (long)_capacity;
 
-    /// <summary>Returns the byte limit of the next batch, in whole datagrams: 0 = wait, <see cref="long.MaxValue"/> = not paced.</summary>
+    /// <summary>
+    /// Returns the byte limit of the next batch, rounded down to whole datagrams. Returns 0 if the sender must wait, or
+    /// <see cref="long.MaxValue"/> if pacing is disabled.
+    /// </summary>
     /// <param name="now">The current time.</param>
     /// <param name="smoothedRtt">The path's smoothed RTT.</param>
     /// <param name="window">The path's congestion window.</param>

@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Congestion;
 
-/// <summary>A windowed maximum filter over the most recent rounds that had samples.</summary>
+/// <summary>Tracks the largest sample in a sliding window of recent rounds. Rounds without samples do not advance the window.</summary>
 internal sealed class RecentMaximum(int rounds)
 {
     private readonly double[] _roundMaxima = new double[rounds];

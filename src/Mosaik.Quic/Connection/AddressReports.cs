@@ -5,8 +5,8 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// OBSERVED_ADDRESS state: the server reports the client's source address and each change of it (docs/protocol/quic.md#address-discovery).
-/// Created only if both sides negotiated the extension.
+/// Sends or receives OBSERVED_ADDRESS frames, in which the server reports the client's source address, initially and whenever the address
+/// changes (docs/protocol/quic.md#address-discovery). Created only if both sides negotiated the extension.
 /// </summary>
 internal sealed class AddressReports(bool isClient)
 {

@@ -32,7 +32,7 @@ internal enum ConnectionEventKind
 
     /// <summary>
     /// The connection closed; see <see cref="QuicConnectionCore.CloseInfo"/>. Data already received remains readable. Raised exactly once,
-    /// after all stream events for that data.
+    /// after all pending stream events.
     /// </summary>
     Closed,
 
@@ -73,7 +73,10 @@ internal sealed class ConnectionEvents(StreamSet streams)
     public void Clear() => _queue.Clear();
 }
 
-/// <summary>The upper layer's handler for a connection. The connection only stores it; the code that polls the endpoint calls it.</summary>
+/// <summary>
+/// Handles a connection's events in the layer above. The connection only stores the listener. The code that polls the endpoint invokes the
+/// listener's methods.
+/// </summary>
 internal interface IConnectionListener
 {
     void OnEvent(in ConnectionEvent e);

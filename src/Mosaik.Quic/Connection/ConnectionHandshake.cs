@@ -82,7 +82,7 @@ internal sealed class ConnectionHandshake : IDisposable
     /// <summary>The application protocol agreed on; empty before the handshake is complete.</summary>
     public string Alpn => IsComplete ? _tls?.Alpn ?? "" : "";
 
-    /// <summary>Whether HANDSHAKE_DONE or NEW_TOKEN waits to be written.</summary>
+    /// <summary>Whether a HANDSHAKE_DONE or NEW_TOKEN frame is waiting to be sent.</summary>
     public bool HasPendingFrames => _handshakeDonePending || _newTokenPending;
 
     /// <summary>Starts TLS as a client that expects the server to have <paramref name="peerKey"/>.</summary>
@@ -105,7 +105,7 @@ internal sealed class ConnectionHandshake : IDisposable
         _tls.Start();
     }
 
-    /// <summary>Whether a long header's source id differs from that of the peer's first packet, which RFC 9000 §7.2 forbids.</summary>
+    /// <summary>Whether a long header has a different source id than the peer's first packet. RFC 9000 §7.2 forbids such a change.</summary>
     public bool IsSourceIdMismatch(in PacketHeader header) => _peerInitialId is { } known && header.SourceConnectionId != known;
 
     /// <summary>Records the source id of the first authenticated packet. Returns false for later packets.</summary>
@@ -118,8 +118,8 @@ internal sealed class ConnectionHandshake : IDisposable
     }
 
     /// <summary>
-    /// Adopts the id and token of a Retry. Returns false if the Retry is invalid, follows another Retry or an authenticated packet, or
-    /// repeats the original destination id (RFC 9000 §17.2.5.2).
+    /// Adopts the source id and token of a Retry packet. Returns false if the packet is invalid, if a Retry or an authenticated packet was
+    /// already received, or if the source id equals the original destination id (RFC 9000 §17.2.5.2).
     /// </summary>
     public bool TryFollowRetry(in IncomingPacket packet)
     {
@@ -136,7 +136,8 @@ internal sealed class ConnectionHandshake : IDisposable
     }
 
     /// <summary>
-    /// Whether a Version Negotiation packet validly rejects this attempt. A packet that lists our version is ignored (RFC 9000 §6.2).
+    /// Whether a Version Negotiation packet is valid and therefore ends this connection attempt. A packet that lists our version is ignored
+    /// (RFC 9000 §6.2).
     /// </summary>
     public bool IsRefusedBy(in IncomingPacket packet)
     {
@@ -193,7 +194,7 @@ internal sealed class ConnectionHandshake : IDisposable
         error ??= parameters?.Validate(senderIsServer: _isClient, _peerInitialId.GetValueOrDefault(), OriginalDestination, _retrySource);
         if (OffersMultipath && parameters?.InitialMaxPathId is not null)
         {
-            // Only the destination id identifies a packet's path.
+            // Multipath requires non-empty connection ids, because the destination id identifies a packet's path.
             error ??= _peerInitialId is { IsEmpty: false } ? null : "multipath without connection ids";
             Extensions = FrameExtensions.Multipath | (parameters.MaxPeerAddresses > 0 ? FrameExtensions.NatTraversal : FrameExtensions.None);
         }
@@ -250,7 +251,10 @@ internal sealed class ConnectionHandshake : IDisposable
 
     private bool IsAwaitingServer => _isClient && _retrySource is null && !HasReceivedFromPeer;
 
-    /// <summary>Deferred until CRYPTO data arrives, so that an Initial without any does not cost a TLS setup.</summary>
+    /// <summary>
+    /// Starts TLS as a server. Called only when CRYPTO data arrives, to avoid the setup cost for Initial packets that contain no CRYPTO
+    /// data.
+    /// </summary>
     private TlsHandshakeCore StartServer(ConnectionIds ids)
     {
         _tls = TlsHandshakeCore.Server(new TlsServerSettings

@@ -6,8 +6,8 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// The local and remote connection ids of one path. Registers the local ids with the endpoint for routing, and the reset token of the
-/// current remote id for stateless reset detection (RFC 9000 §5.1, §10.3).
+/// The local and remote connection ids of one path. The local ids are registered with the endpoint for routing. The current remote id's
+/// reset token is also registered, so that the endpoint can detect stateless resets (RFC 9000 §5.1, §10.3).
 /// </summary>
 internal sealed class ConnectionIds
 {
@@ -43,7 +43,7 @@ internal sealed class ConnectionIds
     /// <summary>The ids issued by the peer.</summary>
     public RemoteConnectionIds Remote { get; }
 
-    /// <summary>Whether NEW_CONNECTION_ID or RETIRE_CONNECTION_ID frames wait to be written.</summary>
+    /// <summary>Whether NEW_CONNECTION_ID or RETIRE_CONNECTION_ID frames are waiting to be sent.</summary>
     public bool HasPendingFrames => Local.HasPendingFrames || Remote.HasPendingFrames;
 
     /// <summary>Creates an empty set for another path of this connection. It is inactive until <see cref="BeginUse"/>.</summary>
@@ -65,7 +65,7 @@ internal sealed class ConnectionIds
             _owner.RetireConnectionId(Local[i].AsUInt64);
     }
 
-    /// <summary>The reset token of our first id, as the transport parameters carry it.</summary>
+    /// <summary>Returns the reset token for the first local id, which is sent in the transport parameters.</summary>
     public ReadOnlyMemory<byte> InitialResetToken()
     {
         var token = new byte[StatelessResetToken.Length];
@@ -73,7 +73,7 @@ internal sealed class ConnectionIds
         return token;
     }
 
-    /// <summary>Stores the reset token of the server's first id from its transport parameters.</summary>
+    /// <summary>Stores the initial reset token from the server's transport parameters.</summary>
     public void ApplyPeerParameters(TransportParameters peer)
     {
         if (peer.StatelessResetToken.IsEmpty)
@@ -93,7 +93,7 @@ internal sealed class ConnectionIds
     {
         if (Remote.OnNewConnectionId(frame.SequenceNumber, frame.RetirePriorTo, frame.ConnectionId, frame.StatelessResetToken) is { } error)
             return error;
-        // A client's first id has no reset token, so a server that kept using it could not detect a client restart.
+        // A client's first id has no reset token. Switch to an id that has a token, so that the server can detect a client restart.
         if (Remote.CurrentResetToken is null)
             Remote.TrySwitch();
         RegisterPeerToken();
@@ -118,7 +118,7 @@ internal sealed class ConnectionIds
             RegisterPeerToken();
     }
 
-    /// <summary>Switches to the remote id for a different address. Returns false if none is available.</summary>
+    /// <summary>Selects the remote id to use with the new peer address. Returns false if no id is available.</summary>
     public bool TryMigrate(IPEndPoint from, IPEndPoint to)
     {
         if (!Remote.TryMigrate(from, to))

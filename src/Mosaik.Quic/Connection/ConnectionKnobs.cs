@@ -1,14 +1,14 @@
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// Test options that enable valid but unusual behavior, like that of noq (iroh's QUIC stack), to exercise rare code paths in the peer. All
-/// are off by default.
+/// Test options that enable valid but unusual behavior, to exercise rare code paths in the peer. They imitate noq, the QUIC stack of the
+/// Rust library iroh. All options are off by default.
 /// </summary>
 internal sealed record ConnectionKnobs
 {
     public static ConnectionKnobs None { get; } = new();
 
-    /// <summary>Start a key update after this many 1-RTT packets per key; 0 = only at the AEAD limit.</summary>
+    /// <summary>The number of 1-RTT packets after which the keys are updated. If 0, keys are updated only at the AEAD usage limit.</summary>
     public ulong KeyUpdateAfterPackets { get; init; }
 
     /// <summary>The maximum frame bytes per Initial packet before padding, to split a ClientHello; 0 = no limit.</summary>
@@ -19,15 +19,17 @@ internal sealed record ConnectionKnobs
     /// </summary>
     public IReadOnlyList<int> MtuProbes { get; init; } = [];
 
-    /// <summary>Rewrites the encoded transport parameters (order, grease); null = as encoded.</summary>
+    /// <summary>
+    /// Rewrites the encoded transport parameters, for example to reorder them or add GREASE values. Null leaves them unchanged.
+    /// </summary>
     public Func<byte[], byte[]>? TransportParameters { get; init; }
 
     /// <summary>A fixed X25519 private key, for replaying recorded handshakes.</summary>
     public ReadOnlyMemory<byte> FixedX25519PrivateKey { get; init; }
 
-    /// <summary>Use this destination id for the first Initial of a client instead of 20 random bytes.</summary>
+    /// <summary>The destination id of a client's first Initial packet. If empty, 20 random bytes are used.</summary>
     public ReadOnlyMemory<byte> OriginalDestination { get; init; }
 
-    /// <summary>Leave out SNI.</summary>
+    /// <summary>Whether the client omits the TLS server name extension (SNI).</summary>
     public bool OmitServerName { get; init; }
 }

@@ -22,7 +22,7 @@ internal sealed record ConnectionSettings
     /// <summary>TLS suites in order of preference.</summary>
     public IReadOnlyList<CipherSuite> CipherSuites { get; init; } = TlsSettings.DefaultCipherSuites;
 
-    /// <summary>Key-exchange groups; a client sends a share for the first.</summary>
+    /// <summary>The key exchange groups. A client sends a key share for the first group.</summary>
     public IReadOnlyList<NamedGroup> Groups { get; init; } = TlsSettings.DefaultGroups;
 
     /// <summary>max_idle_timeout; zero = none.</summary>
@@ -45,7 +45,7 @@ internal sealed record ConnectionSettings
     /// <summary>The auto-tuning limit of a stream window. Values below the initial size are ignored.</summary>
     public ulong MaxStreamReceiveWindow { get; init; }
 
-    /// <summary>Unacknowledged bytes a connection may hold.</summary>
+    /// <summary>The maximum number of unacknowledged bytes that a connection buffers.</summary>
     public long SendWindow { get; init; } = 10_000_000;
 
     /// <summary>The maximum unsent bytes per stream.</summary>
@@ -66,12 +66,15 @@ internal sealed record ConnectionSettings
     /// <summary>The capacity of the DATAGRAM send queue and receive queue; 0 disables DATAGRAM frames.</summary>
     public int DatagramQueueLength { get; init; }
 
-    /// <summary>Identifies relayed addresses; null = none. A connection that starts on a relayed address offers multipath.</summary>
+    /// <summary>
+    /// Returns whether an address is reached through a relay; null if relays are not used. A connection that starts on a relayed address
+    /// offers the multipath extension.
+    /// </summary>
     public Func<IPEndPoint, bool>? IsRelayed { get; init; }
 
     /// <summary>
-    /// Makes the endpoint an address discovery server, which accepts anonymous clients and reports their observed addresses. Called for
-    /// each handshake, because certificates are renewed. If it is unset or returns null, TLS uses raw public keys.
+    /// Provides the X.509 certificate of an address discovery server, which accepts anonymous clients and reports their observed addresses.
+    /// Called for each handshake, to pick up renewed certificates. If the delegate is null or returns null, TLS uses raw public keys.
     /// </summary>
     public Func<CertifiedKey?>? Certificate { get; init; }
 
@@ -105,7 +108,7 @@ internal sealed record ConnectionSettings
     /// <summary>The cap on timeouts: effectively infinite, but safe to add to a timestamp without overflow.</summary>
     public static TimeSpan LongestTimeout { get; } = TimeSpan.FromMilliseconds(1L << 40);
 
-    /// <summary>The part of <paramref name="options"/> that connections need.</summary>
+    /// <summary>Creates the connection settings from <paramref name="options"/>.</summary>
     public static ConnectionSettings From(
         QuicOptions options, Ed25519SigningKey identity, Action<string>? keyLog) => new()
         {

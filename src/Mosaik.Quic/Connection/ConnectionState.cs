@@ -12,7 +12,7 @@ internal enum ConnectionState
     /// <summary>Closed locally. For three probe timeouts, incoming packets are answered with CONNECTION_CLOSE.</summary>
     Closing,
 
-    /// <summary>The peer closed; nothing is sent any more for three probe timeouts.</summary>
+    /// <summary>Closed by the peer. The connection sends nothing and remains in this state for three probe timeouts.</summary>
     Draining,
 
     /// <summary>All state may be dropped.</summary>

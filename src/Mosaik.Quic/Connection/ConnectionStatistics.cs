@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Connection;
 
-/// <summary>Counters of a connection; plain fields, written by the connection alone.</summary>
+/// <summary>The counters of a connection. Only the connection writes these fields.</summary>
 internal sealed class ConnectionStatistics
 {
     public ulong BytesReceived;
@@ -17,6 +17,6 @@ internal sealed class ConnectionStatistics
     /// <summary>Packets whose authentication failed.</summary>
     public ulong DecryptionFailures;
 
-    /// <summary>Peer address changes that the connection followed.</summary>
+    /// <summary>The number of times that the connection switched to a new peer address.</summary>
     public ulong Migrations;
 }

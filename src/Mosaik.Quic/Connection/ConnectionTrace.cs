@@ -9,7 +9,7 @@ internal enum PacketDropReason
     /// <summary>The header could not be read, the fixed bit was 0 or the version was not ours.</summary>
     HeaderInvalid,
 
-    /// <summary>The connection id is unknown or differs from that of the datagram's first packet.</summary>
+    /// <summary>The connection id is unknown, or the first packet in the same datagram has a different id.</summary>
     ConnectionIdMismatch,
 
     /// <summary>The keys for this level are not available yet, and the packet could not be buffered.</summary>
@@ -24,10 +24,10 @@ internal enum PacketDropReason
     /// <summary>The packet number was seen before.</summary>
     Duplicate,
 
-    /// <summary>The source address may not be used now.</summary>
+    /// <summary>The connection does not currently accept packets from the source address.</summary>
     UnexpectedPath,
 
-    /// <summary>A Retry or Version Negotiation packet that may not be acted on.</summary>
+    /// <summary>The packet is a Retry or Version Negotiation packet that must be ignored.</summary>
     Unexpected,
 }
 

@@ -66,7 +66,7 @@ internal sealed class DatagramBuilder(
         var space = packet.State.Space;
         if (space.Received.Count == 0)
         {
-            // The peer claims to have received ACKs for all packets, including the latest, so nothing is left to acknowledge.
+            // Received ranges are dropped once the peer acknowledges the ACK frame that reported them. No range is left to report.
             space.Acks.OnAckSent();
             return;
         }
@@ -112,7 +112,10 @@ internal sealed class DatagramBuilder(
     /// <summary>Encrypts and records all packets, resets the builder, and returns the datagram's length.</summary>
     /// <param name="now">The time of sending.</param>
     /// <param name="datagram">The buffer that contains the packets.</param>
-    /// <param name="isOffPath">Whether the datagram is sent outside the current path, so that its loss or ACK must not affect that path.</param>
+    /// <param name="isOffPath">
+    /// Whether the datagram is sent on a path other than the current path. Its loss or acknowledgment then does not affect the current
+    /// path's state.
+    /// </param>
     public int Seal(TimeSpan now, Span<byte> datagram, bool isOffPath = false)
     {
         var sentHandshake = false;

@@ -64,7 +64,7 @@ internal sealed class EncryptionLevels
     /// <summary>The levels, in the order in which packets are coalesced.</summary>
     public ReadOnlySpan<LevelState> All => _levels;
 
-    /// <summary>Whether CRYPTO data of Initial or Handshake packets waits to be sent.</summary>
+    /// <summary>Whether the Initial or Handshake level has CRYPTO data to send.</summary>
     public bool HasHandshakeData =>
         this[EncryptionLevel.Initial].Crypto.HasPendingFrames || this[EncryptionLevel.Handshake].Crypto.HasPendingFrames;
 

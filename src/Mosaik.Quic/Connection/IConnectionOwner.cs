@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Connection;
 /// <summary>The services that an endpoint provides to its connections. Implementations must not call back into the connection.</summary>
 internal interface IConnectionOwner
 {
-    /// <summary>The endpoint's direct addresses, best candidate first.</summary>
+    /// <summary>The addresses at which the endpoint can be reached without a relay, best candidate first.</summary>
     IReadOnlyList<IPEndPoint> OwnAddresses => [];
 
     /// <summary>Signals that the connection may have data to send, a new deadline or an event.</summary>

@@ -21,7 +21,7 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
 
     public bool IsPingPending { get; private set; }
 
-    /// <summary>The earliest of its deadlines; <see cref="TimeSpan.MaxValue"/> if there is none.</summary>
+    /// <summary>The earliest of the three deadlines, or <see cref="TimeSpan.MaxValue"/> if none is set.</summary>
     public TimeSpan NextTimeout
     {
         get
@@ -34,8 +34,8 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
     }
 
     /// <summary>
-    /// At least three probe timeouts away, so that a lost packet does not close the connection. Computed on demand because every packet
-    /// changes it.
+    /// The time at which the connection times out. The timeout is at least three probe timeouts, so that one lost packet does not close the
+    /// connection. Computed on demand because every packet changes the deadline.
     /// </summary>
     private TimeSpan IdleDeadline
     {
@@ -48,7 +48,7 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
         }
     }
 
-    /// <summary>Adopts the shorter of the two idle timeouts.</summary>
+    /// <summary>Uses the shorter of the local idle timeout and the peer's idle timeout.</summary>
     public void ApplyPeerParameters(TransportParameters peer)
     {
         var peerTimeout = TimeSpan.FromMilliseconds(
@@ -70,7 +70,7 @@ internal sealed class IdleTimer(ConnectionSettings settings, LossDetector loss, 
         Restart(now);
     }
 
-    /// <summary>The first ack-eliciting packet after something was received restarts the timer, too.</summary>
+    /// <summary>Restarts the timer if this is the first ack-eliciting packet sent since a packet was last received.</summary>
     public void OnAckElicitingSent(TimeSpan now)
     {
         if (_sentSinceLastReceive)

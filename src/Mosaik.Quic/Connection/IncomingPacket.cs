@@ -10,7 +10,7 @@ internal ref struct IncomingPacket(TimeSpan now, NumberedPath arrivalPath, in Pa
 {
     public readonly TimeSpan Now = now;
 
-    /// <summary>The path for which its destination id was issued.</summary>
+    /// <summary>The path that the packet's destination connection id belongs to.</summary>
     public readonly NumberedPath ArrivalPath = arrivalPath;
 
     /// <summary>The source and destination addresses.</summary>
@@ -23,7 +23,8 @@ internal ref struct IncomingPacket(TimeSpan now, NumberedPath arrivalPath, in Pa
     public readonly Span<byte> Datagram = datagram;
 
     /// <summary>
-    /// The original datagram's length. Exceeds that of <see cref="Datagram"/> if the packet was buffered separately to wait for keys.
+    /// The length of the datagram as it was received. <see cref="Datagram"/> can be shorter if the packet was copied out of its datagram to
+    /// wait for keys.
     /// </summary>
     public readonly int DatagramLength = datagramLength;
 

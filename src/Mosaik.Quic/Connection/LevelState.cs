@@ -7,9 +7,9 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// One encryption level of a connection: keys of Initial and Handshake packets (1-RTT keys live in
-/// <see cref="OneRttKeys"/>), CRYPTO data in both directions, and the packet number space. Each path has a 1-RTT level
-/// with a space of its own; they share the CRYPTO data.
+/// The state of one encryption level: the keys, the CRYPTO data in both directions, and the packet number space. The 1-RTT keys are stored
+/// in <see cref="OneRttKeys"/> instead. With multipath, each path has its own 1-RTT instance and packet number space, and all these
+/// instances share the CRYPTO data.
 /// </summary>
 internal sealed class LevelState(EncryptionLevel level, PacketSpace space, CryptoStream crypto)
 {

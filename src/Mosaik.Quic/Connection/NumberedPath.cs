@@ -7,8 +7,8 @@ namespace Mosaik.Quic.Connection;
 /// 0.
 /// </summary>
 /// <remarks>
-/// With multipath, each path tracks its own health. It is <em>validated</em> once its address has answered a challenge. After a sign of
-/// failure it is <em>suspect</em> until a packet sent after that point is acknowledged.
+/// With multipath, each path tracks its own health. A path is <em>validated</em> once its address has answered a challenge. A path is
+/// marked as <em>suspect</em> when it may have failed, and stays suspect until the peer acknowledges a packet that was sent afterwards.
 /// </remarks>
 internal sealed class NumberedPath(
     uint id, LevelState application, LossDetector loss, ConnectionIds ids, PathSet addresses, PathMtuController mtu, DatagramBuilder builder)
@@ -62,7 +62,8 @@ internal sealed class NumberedPath(
     {
         if (largest >= _suspectFrom)
             SuspectSince = null;
-        // To keep encryption cheap, the first packet with new keys is not recorded. The next packet number is a safe upper bound.
+        // Detect when the peer acknowledges a packet that used the new keys. The send path does not record the first such packet, to stay
+        // fast. Use the next packet number instead: all packets from that number on use the new keys.
         if (_keys.Generation != keys.WriteGeneration)
             _keys = (keys.WriteGeneration, Application.Space.NextPacketNumber);
         else if (largest >= _keys.From)

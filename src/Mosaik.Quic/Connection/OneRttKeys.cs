@@ -9,28 +9,30 @@ internal enum OpenResult
     /// <summary>Opened with the current or the previous keys.</summary>
     Opened,
 
-    /// <summary>Opened with the next keys: the peer updated its keys, and ours follow before the next packet.</summary>
+    /// <summary>
+    /// Opened with the next keys. The peer has updated its keys, and our write keys are updated before the next packet is sent.
+    /// </summary>
     OpenedWithUpdate,
 
-    /// <summary>The tag is wrong under every key that may be used.</summary>
+    /// <summary>Authentication failed with all eligible keys.</summary>
     Failed,
 
-    /// <summary>Authentic, but it breaks the rules of key updates: KEY_UPDATE_ERROR.</summary>
+    /// <summary>The packet is authentic but violates the key update rules (KEY_UPDATE_ERROR).</summary>
     UpdateViolation,
 }
 
-/// <summary>
-/// The 1-RTT keys of both directions through all key updates (RFC 9001 §6).
-/// </summary>
+/// <summary>Holds the 1-RTT read and write keys and performs key updates (RFC 9001 §6).</summary>
 /// <remarks>
-/// <para>Each direction has a key generation, starting at 0, whose lowest bit is the key phase. The next read keys are derived in advance,
-/// so that a key update does not change packet timing. A packet with a different phase is either late (numbered below the current phase:
-/// previous keys) or starts the next phase (numbered above it: next keys). When the peer updates its keys, our write keys follow
-/// immediately unless we updated first, so simultaneous updates count as one.</para> <para>Two cases are violations: an old-phase packet
-/// numbered above the phase boundary, and a second update before we have acknowledged a packet of the current phase. Old read keys are kept
-/// for three probe timeouts. Header protection keys never change.</para> <para>After installing the keys, call <see cref="TryOpen"/> for
-/// each packet, <see cref="OnAckSent"/> and <see cref="OnAcknowledged"/> for ACKs, <see cref="TryUpdate"/> when <see cref="NeedsUpdate"/>,
-/// and <see cref="DropPrevious"/> at <see cref="PreviousExpiry"/>. The connection counts forged packets across all levels.</para>
+/// <para>Each direction has a key generation, which starts at 0. The generation's lowest bit is the key phase. The next read keys are
+/// derived in advance, so that decryption time does not reveal a key update. If a packet's key phase differs from the current phase, its
+/// packet number selects the keys. A number below all packets of the current phase indicates a delayed packet, which uses the previous
+/// keys. A higher number indicates a key update, which uses the next keys. When the peer starts an update, our write keys are updated
+/// immediately. If both sides start an update simultaneously, the keys advance only once.</para> <para>The peer violates the protocol if it
+/// uses old keys for a packet numbered after the update, or if it starts a second update before we have acknowledged a packet of the
+/// current phase. Old read keys are kept for three probe timeouts. Header protection keys never change.</para> <para>After installing the
+/// keys, call <see cref="TryOpen"/> for each packet, <see cref="OnAckSent"/> and <see cref="OnAcknowledged"/> for ACKs,
+/// <see cref="TryUpdate"/> when <see cref="NeedsUpdate"/> is true, and <see cref="DropPrevious"/> at <see cref="PreviousExpiry"/>. The
+/// caller counts authentication failures, across all encryption levels.</para>
 /// </remarks>
 internal sealed class OneRttKeys : IDisposable
 {
@@ -38,8 +40,8 @@ internal sealed class OneRttKeys : IDisposable
     private const ulong UpdateMargin = 10_000;
 
     /// <summary>
-    /// The next read keys are derived after this many packets of a phase. No known peer updates before its tenth packet, so the keys are
-    /// ready in time, and short connections never derive them.
+    /// The number of packets received in a key phase before the next read keys are derived. The delay saves short connections the
+    /// derivation. The keys are still ready in time, because no known implementation updates its keys before the tenth packet.
     /// </summary>
     private const int PacketsBeforeDerivation = 8;
 
@@ -79,7 +81,7 @@ internal sealed class OneRttKeys : IDisposable
     public HeaderProtection ReadHeaderProtection =>
         (_read ?? throw new InvalidOperationException("No 1-RTT read keys yet.")).HeaderProtection;
 
-    /// <summary>How many forged packets the suite allows.</summary>
+    /// <summary>The number of authentication failures that the cipher suite tolerates.</summary>
     public ulong IntegrityLimit => _read?.IntegrityLimit ?? ulong.MaxValue;
 
     /// <summary>Packets sealed with the current write keys.</summary>
@@ -159,7 +161,7 @@ internal sealed class OneRttKeys : IDisposable
     /// <summary>With multipath, records that the peer acknowledged a packet encrypted with the current keys.</summary>
     public void OnWritePhaseAcknowledged() => _writePhaseAcknowledged = true;
 
-    /// <summary>We sent an ACK whose largest number is <paramref name="largest"/>.</summary>
+    /// <summary>Records that we sent an ACK frame whose largest packet number is <paramref name="largest"/>.</summary>
     public void OnAckSent(ulong largest)
     {
         if (largest >= _readStart)
@@ -167,9 +169,9 @@ internal sealed class OneRttKeys : IDisposable
     }
 
     /// <summary>
-    /// The peer acknowledged <paramref name="largest"/> in a packet of read generation <paramref name="generation"/>.
-    /// False when packets of new keys are acknowledged under older keys, which an honest peer cannot do (RFC 9001
-    /// §6.2).
+    /// Records an ACK for packet number <paramref name="largest"/> that arrived in a packet of key generation
+    /// <paramref name="generation"/>. Returns false if the peer used old keys to acknowledge a packet that was sent with new keys, which
+    /// RFC 9001 §6.2 forbids.
     /// </summary>
     public bool OnAcknowledged(ulong largest, ulong generation)
     {
@@ -230,7 +232,7 @@ internal sealed class OneRttKeys : IDisposable
         byte[]? copy = null;
         if (_previousRead is not null)
         {
-            // A failed attempt destroys the bytes; the second one below needs them.
+            // Failed decryption overwrites the payload, so keep a copy for the second attempt with the previous keys.
             copy = ArrayPool<byte>.Shared.Rent(payload.Length);
             payload.CopyTo(copy);
         }
@@ -239,7 +241,7 @@ internal sealed class OneRttKeys : IDisposable
             var aboveCurrent = _readHighest is not { } highest || packetNumber > highest;
             if (aboveCurrent && NextRead.TryOpen(packetNumber, header, payload))
             {
-                // A response to our own update does not require an ACK of the previous phase.
+                // The rule against consecutive updates applies only if the peer started this update.
                 var peerStarted = WriteGeneration == ReadGeneration;
                 if (peerStarted && ReadGeneration > 0 && !_readPhaseAcknowledged)
                 {
@@ -251,7 +253,7 @@ internal sealed class OneRttKeys : IDisposable
             }
             if (copy is null || !_previousRead!.TryOpen(packetNumber, header, copy.AsSpan(0, payload.Length)))
                 return OpenResult.Failed;
-            Violation = "old keys above the start of the new phase";
+            Violation = "old keys used after a key update";
             return OpenResult.UpdateViolation;
         }
         finally

@@ -11,13 +11,16 @@ internal sealed class PathMtuController(
     /// <summary>Probing starts after this many sent bytes. Most connections are too short to benefit from larger datagrams.</summary>
     public const ulong MinBytesBeforeProbing = 100_000;
 
-    /// <summary>A black hole is assumed after this many loss rounds in which no large packet was acknowledged.</summary>
+    /// <summary>
+    /// After this many consecutive rounds of loss without an ACK for a large packet, the path is assumed to drop all large packets (an MTU
+    /// black hole).
+    /// </summary>
     private const int BlackHoleRounds = 3;
 
     private readonly IReadOnlyList<int> _forcedSizes = settings.Knobs.MtuProbes;
     private int _forcedLeft;
     private MtuDiscovery? _search;
-    private CongestionController? _searchController;     // identifies the path: it survives a port change on the same host
+    private CongestionController? _searchController;     // a different controller means a new path; a port change keeps the controller
 
     private MtuDiscovery Search
     {
@@ -33,10 +36,10 @@ internal sealed class PathMtuController(
         }
     }
 
-    /// <summary>Probes may be sent from now on.</summary>
+    /// <summary>Enables the probes that tests force through the settings.</summary>
     public void OnHandshakeConfirmed() => _forcedLeft = _forcedSizes.Count;
 
-    /// <summary>The probe to send now, if any.</summary>
+    /// <summary>Returns whether an MTU probe should be sent now.</summary>
     /// <param name="now">The current time.</param>
     /// <param name="shouldProbe">Whether the address is validated, enough bytes were sent, and more data is queued.</param>
     /// <param name="size">The size of the probe datagram.</param>
@@ -59,13 +62,11 @@ internal sealed class PathMtuController(
         return true;
     }
 
-    /// <summary>A probe was acknowledged.</summary>
     public void OnAcknowledged(int size) => Search.OnAcknowledged(size);
 
-    /// <summary>A probe was lost.</summary>
     public void OnLost(int size) => Search.OnLost(size);
 
-    /// <summary>Handles the OS rejecting a datagram as too large. Returns false if it already had the minimum size.</summary>
+    /// <summary>Handles a datagram that the OS rejected as too large. Returns false if the datagram size cannot be reduced further.</summary>
     public bool OnRefused(TimeSpan now, int size)
     {
         if (size <= PathState.MinDatagramSize)

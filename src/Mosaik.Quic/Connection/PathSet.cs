@@ -5,25 +5,27 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Connection;
 
 /// <summary>
-/// Handles validation and migration for one path id (RFC 9000 §8, §9). It tracks the current address, the previous address, an address that
-/// a client is trying, and the source of the last challenge. Only this class changes a path id's address.
+/// Handles address validation and migration for one path id (RFC 9000 §8, §9). Tracks the peer's current and previous addresses, the
+/// candidate address that a client is validating (the trial), and the source of the last PATH_CHALLENGE. Only this class changes the
+/// address of a path id.
 /// </summary>
 /// <remarks>
-/// <see cref="PathMigration"/> switches addresses, and this class then updates loss detection and connection ids. A server follows its
-/// client's address. A client migrates on request (<see cref="TryMigrate"/>), or when the server's packets arrive only from a new address
-/// (<see cref="ShouldProcess"/>).
+/// <see cref="PathMigration"/> switches addresses, and this class then updates loss detection and connection ids. A server migrates
+/// whenever the client's address changes. A client migrates on request (<see cref="TryMigrate"/>), or when the server's packets arrive only
+/// from a new address (<see cref="ShouldProcess"/>).
 /// </remarks>
 internal sealed class PathSet(
     PathMigration migration, bool isClient, LossDetector loss, ConnectionIds ids, ConnectionEvents events, RandomSource random,
     ConnectionStatistics statistics, ConnectionTrace? trace)
 {
     /// <summary>
-    /// After the handshake, an unvalidated path may send if its amplification allowance has this many bytes, so that a challenge can be
-    /// sent even if only small packets arrived. A packet with the longest connection id fits.
+    /// The smallest anti-amplification allowance, in bytes, with which an unvalidated path may send after the handshake. The value is low,
+    /// so that a challenge can be sent even if only small packets were received. It is large enough for a packet with the longest
+    /// connection id.
     /// </summary>
     public const int SmallestUsefulDatagram = 80;
 
-    /// <summary>The most that <see cref="WriteFrames"/> writes: a PATH_RESPONSE, a PING and a PATH_CHALLENGE.</summary>
+    /// <summary>The maximum number of bytes that <see cref="WriteFrames"/> writes: a PATH_RESPONSE, a PING and a PATH_CHALLENGE.</summary>
     public const int MaxFrameBytes = 19;
 
     /// <summary>Limits the decryption attempts for packets from unexpected addresses.</summary>
@@ -32,7 +34,7 @@ internal sealed class PathSet(
     private RateWindow _strayPackets = new(MaxStrayPacketsPerSecond, TimeSpan.FromSeconds(1));
     private ConnectionId _lastDestinationId;   // the local id that the peer used last
     private ulong? _responsePending;
-    private (PathAddress To, ulong Data, int Room, bool HasNewId)? _offPathResponse;
+    private (PathAddress To, ulong Data, int MaxSize, bool HasNewId)? _offPathResponse;
     private PathTrial? _trial;
     private bool _mayMigrate;
     private bool _needsPadding;
@@ -46,10 +48,10 @@ internal sealed class PathSet(
     /// <summary>The target of the requested migration, or null.</summary>
     public PathAddress? MigrationTarget => _trial is { IsRequested: true } trial ? trial.Address : null;
 
-    /// <summary>Whether PATH_CHALLENGE or PATH_RESPONSE waits to be written for the path in use.</summary>
+    /// <summary>Whether a PATH_CHALLENGE or PATH_RESPONSE frame is waiting to be sent on the current path.</summary>
     public bool HasPendingFrames => Current.HasChallenge || _responsePending is not null;
 
-    /// <summary>Whether sending is blocked until the address sends more data or is validated.</summary>
+    /// <summary>Whether the anti-amplification limit blocks sending until more data is received or the address is validated.</summary>
     public bool IsAmplificationLimited =>
         Current.SendAllowance < (loss.IsHandshakeConfirmed ? SmallestUsefulDatagram : Current.MaxDatagramSize);
 
@@ -63,7 +65,9 @@ internal sealed class PathSet(
         }
     }
 
-    /// <summary>Returns whether to decrypt a datagram from this source, and credits it to the amplification allowance.</summary>
+    /// <summary>
+    /// Returns whether a datagram from this source should be decrypted, and counts its bytes toward the anti-amplification allowance.
+    /// </summary>
     public bool Accept(ref IncomingPacket packet)
     {
         var (now, path) = (packet.Now, Current);
@@ -86,17 +90,18 @@ internal sealed class PathSet(
         }
         if (migration.IsPreviousAddress(packet.Path) && (!isClient || migration.HasJustMigrated(now)))
             return true;
-        // iroh sends a client's first packets to every address it knows, so copies may arrive from any client address. They are processed,
-        // but their source is neither credited nor answered.
+        // An iroh (Rust) client sends its first packets to every known server address, so copies may arrive from any of the client's
+        // addresses. The server processes the copies, but does not count them toward the allowance or reply to their source.
         packet.IsFromUnknownAddress = isClient;
         return (!isClient || _mayMigrate) && _strayPackets.TryTake(now);
     }
 
     /// <summary>Returns whether to process an authenticated packet.</summary>
     /// <remarks>
-    /// RFC 9000 §9 assumes that servers do not migrate, so a client discards packets from other addresses. A server's address can change,
-    /// though. If such a packet is the newest and the current path then stays silent for a probe timeout, the client probes the new
-    /// address. An attacker who forwards copies cannot trigger this, because the originals still arrive.
+    /// RFC 9000 §9 assumes that servers do not migrate, so a client discards packets from unknown addresses. In practice, a server's
+    /// address can change. The client therefore probes an unknown address if the highest-numbered packet came from that address and nothing
+    /// arrives on the current path for one probe timeout. An attacker cannot trigger the probe by forwarding copies of packets, because the
+    /// originals still arrive on the current path.
     /// </remarks>
     public bool ShouldProcess(in IncomingPacket packet, bool isNewest)
     {
@@ -119,7 +124,7 @@ internal sealed class PathSet(
         return false;
     }
 
-    /// <summary>A client's Handshake packet validates its address (RFC 9000 §8.1).</summary>
+    /// <summary>Marks the client's address as validated when a Handshake packet arrives from that address (RFC 9000 §8.1).</summary>
     public void OnHandshakePacket(in IncomingPacket packet)
     {
         if (packet.Path != Current.Address || Current.IsValidated)
@@ -215,8 +220,8 @@ internal sealed class PathSet(
             _responsePending = null;
             _needsPadding = true;
             frames.Add(new SentFrame(SentFrameKind.PathResponse, 0, data));
-            // The PING makes this a non-probing packet, which brings the peer back if an attacker diverted it by forwarding our packets
-            // (RFC 9000 §9.3.3).
+            // The PING makes this a non-probing packet. If an attacker tricked the peer into migrating by forwarding our packets, a
+            // non-probing packet makes the peer migrate back (RFC 9000 §9.3.3).
             if (writer.TryWritePing())
                 frames.Add(new SentFrame(SentFrameKind.Ping));
         }
@@ -228,7 +233,10 @@ internal sealed class PathSet(
         }
     }
 
-    /// <summary>Returns and clears whether to pad this datagram to 1200 bytes: it has a path frame or is the first after a migration.</summary>
+    /// <summary>
+    /// Returns whether the current datagram must be padded to 1200 bytes, and clears the flag. Padding is required for PATH_CHALLENGE,
+    /// PATH_RESPONSE and the first datagram after a migration.
+    /// </summary>
     public bool TakeNeedsPadding()
     {
         var needsPadding = _needsPadding;
@@ -236,7 +244,10 @@ internal sealed class PathSet(
         return needsPadding;
     }
 
-    /// <summary>Takes a packet that is due outside the current path: a response, or a challenge to the previous or candidate address.</summary>
+    /// <summary>
+    /// Dequeues a packet for an address other than the current address: a PATH_RESPONSE, or a PATH_CHALLENGE to the previous or candidate
+    /// address.
+    /// </summary>
     public bool TryTakeOffPath(TimeSpan now, out OffPathPacket packet)
     {
         if (_offPathResponse is { } response)
@@ -246,7 +257,7 @@ internal sealed class PathSet(
             var id = response.HasNewId && ids.Remote.TryReserve(response.To.Remote, out var other)
                 ? other : ids.Remote.UsedFor(response.To.Remote);
             // If only our local address differs, the challenge was also credited to the current path. Do not spend that credit twice.
-            var maxSize = response.To == Current.Address ? (int)Math.Min(response.Room, Current.SendAllowance) : response.Room;
+            var maxSize = response.To == Current.Address ? (int)Math.Min(response.MaxSize, Current.SendAllowance) : response.MaxSize;
             packet = new OffPathPacket(response.To, id, new SentFrame(SentFrameKind.PathResponse, 0, response.Data), maxSize);
             return maxSize >= SmallestUsefulDatagram;
         }
@@ -255,7 +266,8 @@ internal sealed class PathSet(
             packet = Challenge(previous, ids.Remote.UsedFor(previous.Remote), data);
             return true;
         }
-        // Use an id that no other address has seen. A server whose address changed cannot supply one, so it may get the current id (§9.5).
+        // Prefer a connection id that was not used with any other address. If the server's address has changed, we cannot receive new ids
+        // from the server, so fall back to the current id (§9.5).
         if (_trial is { } trial && trial.TryTakeChallenge(now, random, out data, out var size) && size >= SmallestUsefulDatagram
             && (ids.Remote.TryReserve(trial.Address.Remote, out var unusedId) || !trial.IsRequested))
         {
@@ -282,13 +294,14 @@ internal sealed class PathSet(
         if (_trial is not { } trial || !trial.TryValidate(now, data, out var roundTrip))
             return false;
         var previous = Current.Address.Remote;
-        // The peer may have retired the id in the meantime. The next challenge then uses another.
+        // The peer may have retired the reserved connection id in the meantime. The next challenge then reserves a new id.
         if (!ids.TryMigrate(previous, trial.Address.Remote) && trial.IsRequested)
             return false;
         ids.Remote.RetireReservedExcept(previous);
         migration.MigrateTo(now, trial.Address, roundTrip);
         OnPathChanged(now);
-        // The server migrates on the first non-probing packet and may send three times that packet's size.
+        // Send a padded packet now. The server migrates on the first non-probing packet, and the anti-amplification limit lets it send only
+        // three times that packet's size.
         _needsPadding = true;
         loss.ProbeNow(now);
         EndTrial();

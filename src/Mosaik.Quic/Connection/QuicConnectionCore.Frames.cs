@@ -68,7 +68,7 @@ internal sealed partial class QuicConnectionCore
                 _events.Raise(ConnectionEventKind.Datagram);
                 return null;
             case FrameType.Datagram:
-                reason = "a datagram that was not asked for";
+                reason = "DATAGRAM frames are not enabled";
                 return QuicError.ProtocolViolation;
             case FrameType.PathChallenge:
                 packet.ArrivalPath.Addresses.OnChallenge(packet, frame.PathData);
@@ -84,7 +84,7 @@ internal sealed partial class QuicConnectionCore
                     _events.Raise(ConnectionEventKind.AddressObserved);
                 return null;
             case >= FrameType.PathAbandon:
-                reason = "a path that was never allowed";
+                reason = "path id exceeds the limit";
                 return _multipath!.OnFrame(packet.Now, frame);  // FrameReader accepts only negotiated frame types
             default:
                 reason = "stream control";
@@ -135,7 +135,7 @@ internal sealed partial class QuicConnectionCore
         }
         else if (packet.Level == EncryptionLevel.OneRtt && !OneRttKeys.OnAcknowledged(frame.LargestAcknowledged, packet.KeyGeneration))
         {
-            reason = "new keys acknowledged under old ones";
+            reason = "old keys used to acknowledge a packet with new keys";
             return QuicError.KeyUpdateError;
         }
         foreach (var range in frame.AckRanges)

@@ -6,7 +6,10 @@ namespace Mosaik.Quic.Connection;
 // Applies TLS handshake events to the connection (RFC 9001 §4.1).
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>Passes contiguous CRYPTO data to TLS immediately. The resulting TLS events are handled after the whole packet.</summary>
+    /// <summary>
+    /// Passes contiguous CRYPTO data to TLS immediately. The resulting TLS events are handled after all frames of the packet have been
+    /// processed.
+    /// </summary>
     private QuicError? OnCrypto(in IncomingPacket packet, in Frame frame, out string reason)
     {
         reason = "CRYPTO data beyond the buffer";
@@ -35,7 +38,7 @@ internal sealed partial class QuicConnectionCore
                     break;
                 case TlsEventKind.InstallReadKeys when _levels.HasUnreadBelow(e.Level):
                     e.Keys!.Dispose();  // key events always have keys
-                    CloseWithError(now, QuicError.ProtocolViolation, (ulong)FrameType.Crypto, "CRYPTO data after the last of its level");
+                    CloseWithError(now, QuicError.ProtocolViolation, (ulong)FrameType.Crypto, "unread CRYPTO data at the previous encryption level");
                     break;
                 case TlsEventKind.InstallReadKeys:
                     _levels.InstallRead(now, e.Level, e.Keys!);    // key events always have keys
@@ -100,7 +103,9 @@ internal sealed partial class QuicConnectionCore
         _events.Raise(ConnectionEventKind.Confirmed);
     }
 
-    /// <summary>The id that a Retry chooses replaces the random one of our first Initial (RFC 9000 §17.2.5.2).</summary>
+    /// <summary>
+    /// Handles a Retry packet. Its source id replaces the random destination id of our first Initial packet (RFC 9000 §17.2.5.2).
+    /// </summary>
     private void HandleRetry(in IncomingPacket packet)
     {
         if (!_handshake.TryFollowRetry(packet))

@@ -7,7 +7,7 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Connection;
 
-// Multipath: packets and timers of standby paths. The policy is in PathManager.
+// Multipath support: the packets and timers of standby paths, which are open but carry no data. PathManager decides which paths to use.
 internal sealed partial class QuicConnectionCore
 {
     private PathManager? _multipath;    // set when the handshake completes, if multipath was negotiated
@@ -27,7 +27,7 @@ internal sealed partial class QuicConnectionCore
         SignalWork();
     }
 
-    /// <summary>The path of an id; null if it is not open.</summary>
+    /// <summary>Returns the path with the given path id, or null if that path is not open.</summary>
     public NumberedPath? PathOf(ulong id) => _activePath.Id == id ? _activePath : _multipath?.Table.Find(id)?.Path;
 
     /// <summary>Removes all local connection ids from the endpoint's routing table.</summary>
@@ -46,7 +46,7 @@ internal sealed partial class QuicConnectionCore
         _multipath.SetOwnAddresses(now, _owner.OwnAddresses);
         _levels.HasSeveralPaths = true;
         _activePath.IdleSince = now;
-        // Hand a migration requested during the handshake to multipath, so that the first path stays on the relay.
+        // If a migration was requested during the handshake, let PathManager perform it on a new path, so that the relayed path stays open.
         if (_paths.MigrationTarget is { } to)
             _multipath.BeginMigration(now, to);
         _paths.CancelMigration();
@@ -74,14 +74,14 @@ internal sealed partial class QuicConnectionCore
         return _ids.Local.Contains(destination) ? _activePath : multipath.PathOf(destination, from);
     }
 
-    /// <summary>The connection ids of a path id; null if it is abandoned or unknown.</summary>
+    /// <summary>Returns a path's connection ids, or null if the path is abandoned or unknown.</summary>
     private ConnectionIds? IdsOf(ulong path) =>
         _activePath.Id == path ? _ids : _multipath?.Table.Find(path) is { IsAbandoned: false } slot ? slot.Ids : null;
 
     /// <summary>Ignores a late frame for an abandoned path, and rejects a frame for a path id that was never allowed.</summary>
     private QuicError? OnFrameForClosedPath(uint path) => _multipath!.Table.IsAllowed(path) ? null : QuicError.ProtocolViolation;   // only reached with multipath
 
-    /// <summary>Whether a packet has only probing frames, so that a client may accept it from any address.</summary>
+    /// <summary>Whether a packet contains only probing frames. A client accepts such a packet from any address.</summary>
     private bool IsProbe(in IncomingPacket packet)
     {
         var reader = new FrameReader(packet.Payload, packet.Header.Type, receiverIsServer: !IsClient, _handshake.Extensions);
@@ -120,7 +120,7 @@ internal sealed partial class QuicConnectionCore
         }
         if (!multipath.TryTakeProbe(now, out var to, out var data))
             return false;
-        // Like iroh, use the current connection id, because there are more addresses than ids.
+        // Reuse the current connection id, because there are more addresses to probe than spare ids. The Rust library iroh does the same.
         const int Size = PathSet.SmallestUsefulDatagram;
         transmit = new Transmit(to, Size, Size, Ecn.NotEct);
         return _builder.TryBuildProbe(now, buffer[..Size], RemoteIds.Current, new SentFrame(SentFrameKind.PathChallenge, 0, data), isOffPath: true);
@@ -161,7 +161,7 @@ internal sealed partial class QuicConnectionCore
         return true;
     }
 
-    /// <summary>When a path's keep-alive is due. With several paths each needs its own, because they fail independently.</summary>
+    /// <summary>Returns when a path's next keep-alive is due. Each path needs its own keep-alive, because paths fail independently.</summary>
     private TimeSpan? PingTime(PathManager multipath, NumberedPath path) =>
         _idle.KeepAliveInterval > TimeSpan.Zero && multipath.OpenCount > 1 ? path.IdleSince + _idle.KeepAliveInterval : null;
 

@@ -74,6 +74,6 @@ internal sealed partial class QuicConnectionCore
         CheckInvariants();
     }
 
-    /// <summary>Handles the OS rejecting a datagram as too large. Returns false if it already had the minimum size.</summary>
+    /// <summary>Handles a datagram that the OS rejected as too large. Returns false if the datagram size cannot be reduced further.</summary>
     public bool OnDatagramRefused(TimeSpan now, int size) => _mtu.OnRefused(now, size);
 }

@@ -7,12 +7,15 @@ namespace Mosaik.Quic.Connection;
 // The receive path: splits datagrams into packets, decrypts them and drops duplicates (RFC 9000 §12, RFC 9001 §5).
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>The limit on unacknowledged ACK-only packets. About one in 30 elicits an ACK, so a working peer stays far below it.</summary>
+    /// <summary>
+    /// The maximum number of sent ACK-only packets that the peer has not acknowledged. A PING is added to about every 30th such packet to
+    /// request an ACK, so a correct peer never approaches this limit.
+    /// </summary>
     private const int MaxUnconfirmedAcks = 32_768;
 
     private EarlyPackets? _early;       // created on demand during the handshake
 
-    /// <summary>Packets that wait for their keys, for tests.</summary>
+    /// <summary>The number of packets that are buffered until their keys are available. For tests.</summary>
     public int EarlyPackets => _early?.Count ?? 0;
 
     /// <summary>

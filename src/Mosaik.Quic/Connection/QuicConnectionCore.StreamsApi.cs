@@ -90,7 +90,7 @@ internal sealed partial class QuicConnectionCore
     public StreamResult Read(ulong id, Span<byte> destination)
     {
         var result = _streams.Read(id, destination);
-        // A small read leaves no work. Signaling it anyway would cost an event loop turn per message.
+        // Notify the endpoint only if the read created work. Otherwise each small message would cost an extra event loop iteration.
         if (IsOpen && (result.Status != StreamStatus.Open || _streams.HasPendingFrames || Hooks.BufferedBytes > MaxStaleBytes))
             SignalWork();
         CheckInvariants();
@@ -98,19 +98,21 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>
-    /// True when everything written to the stream is acknowledged; otherwise one AllAcknowledged event follows.
+    /// Returns true if all data written to the stream has been acknowledged. Otherwise returns false, and an AllAcknowledged event is
+    /// raised later.
     /// </summary>
     public bool NotifyWhenAcknowledged(ulong id) => State != ConnectionState.Drained && _streams.NotifyWhenAcknowledged(id);
 
     public bool TryPollEvent(out ConnectionEvent e) => _events.TryPoll(out e);
 
     /// <summary>
-    /// Exports keying material (RFC 8446 §7.5); false before the handshake is complete. Works after the close, too.
+    /// Exports keying material (RFC 8446 §7.5). Returns false before the handshake is complete. Still works after the connection has
+    /// closed.
     /// </summary>
     public bool ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
         _handshake.ExportKeyingMaterial(label, context, output);
 
-    /// <summary>Stops or resumes raising our receive windows.</summary>
+    /// <summary>Stops or resumes granting flow control credit to the peer.</summary>
     public void SetWindowsFrozen(bool frozen) => _streams.WindowsFrozen = frozen;
 
     /// <summary>The size of the largest datagram that can be sent now; 0 unless both sides enable datagrams.</summary>

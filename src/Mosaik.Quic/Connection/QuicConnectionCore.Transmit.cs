@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Connection;
 // The send path: packs pending frames into encrypted datagrams (RFC 9000 §12–14). One ACK covers everything received since the last poll.
 internal sealed partial class QuicConnectionCore
 {
-    /// <summary>A datagram that is at most this many bytes short of the segment size is padded.</summary>
+    /// <summary>The maximum padding that is added to give a datagram the same size as the other datagrams in its batch.</summary>
     private const int MaxSegmentPadding = 32;
 
     private bool _blockedByPacer;
@@ -126,8 +126,8 @@ internal sealed partial class QuicConnectionCore
     }
 
     /// <summary>
-    /// Whether to mark this batch as ECN-capable. Some paths drop marked packets, so ACK-only packets (whose loss goes unnoticed) and
-    /// packets after a probe timeout are never marked.
+    /// Whether to mark this batch as ECN-capable. Some paths drop marked packets. ACK-only packets are therefore never marked, because
+    /// their loss would go unnoticed. Packets sent after a probe timeout are not marked either.
     /// </summary>
     private bool ShouldMarkEcn(int segment) =>
         IsHandshakeConfirmed && _loss is { ProbeTimeoutCount: 0, Congestion: { Ecn.ShouldMark: true, Rate: null } congestion }
@@ -158,7 +158,7 @@ internal sealed partial class QuicConnectionCore
         var isApplication = state.Level == EncryptionLevel.OneRtt;
         var probe = space.ProbesPending > 0;
         var wantsData = probe || (canSendData && (isApplication ? HasApplicationFrames : state.Crypto.HasPendingFrames));
-        // Validating a path must not wait for a window that packets to the old address keep full.
+        // Path validation frames bypass the congestion window, which may be full of packets sent to the old address.
         var wantsPathFrames = isApplication && _paths.HasPendingFrames;
         if ((!wantsData && !wantsPathFrames && !space.Acks.IsDue(now))
             || !_builder.TryBegin(datagram, state, RemoteIds.Current, out var payload))
@@ -169,7 +169,8 @@ internal sealed partial class QuicConnectionCore
             payload = payload[..Math.Min(payload.Length, maxBytes)];
         var writer = new FrameWriter(payload);
         ref var frames = ref _builder.Frames;
-        // Under the amplification limit, many ACK ranges would displace the challenge that lifts that limit.
+        // Reserve space for the path frames. The anti-amplification limit can make the packet so small that a long ACK frame would leave no
+        // space for the PATH_CHALLENGE.
         if (space.Acks.IsPending)
             _builder.WriteAck(now, ref writer, reserved: wantsPathFrames ? PathSet.MaxFrameBytes : 0);
         var ackBytes = writer.Written;

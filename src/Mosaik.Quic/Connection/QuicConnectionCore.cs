@@ -10,16 +10,17 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Connection;
 
-/// <summary>The sans-I/O state machine of one QUIC version 1 connection, client or server.</summary>
+/// <summary>The state machine of one QUIC version 1 connection, client or server. It performs no I/O.</summary>
 /// <remarks>
 /// <para><see cref="HandleDatagram"/> splits a datagram into packets, decrypts them in place and dispatches their frames: CRYPTO to TLS,
 /// STREAM to the streams, ACK to loss detection. Those components queue their responses until <see cref="PollTransmit"/> packs them into as
 /// few datagrams as possible. <see cref="NextTimeout"/> combines all timers. For the lifecycle, see <see cref="ConnectionState"/>.</para>
-/// <para>In each event loop turn, the endpoint first calls HandleDatagram, <see cref="HandleTimeout"/> (if due), stream operations and
+/// <para>In each event loop iteration, the endpoint first calls HandleDatagram, <see cref="HandleTimeout"/> (if due), stream operations and
 /// <see cref="Close"/> in any order. It then calls PollTransmit and <see cref="TryPollEvent"/> until they return false, and finally reads
 /// NextTimeout.</para> <para>Not implemented: 0-RTT, session resumption, ACK frequency. Not thread-safe.</para> <para>This class
 /// coordinates components that hold the state, such as <see cref="ConnectionHandshake"/>, <see cref="EncryptionLevels"/>,
-/// <see cref="StreamSet"/> and one <see cref="NumberedPath"/> per path id. Components do not reenter or close the connection.</para>
+/// <see cref="StreamSet"/> and one <see cref="NumberedPath"/> per path id. Components never call back into the connection or close
+/// it.</para>
 /// </remarks>
 internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposable
 {
@@ -79,7 +80,9 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>True once the handshake is confirmed (RFC 9001 §4.1.2); stays true after closing.</summary>
     public bool IsHandshakeConfirmed => _loss.IsHandshakeConfirmed;
 
-    /// <summary>Whether any packet has been authenticated. The endpoint discards a new server connection without one.</summary>
+    /// <summary>
+    /// Whether any packet has been authenticated. The endpoint discards a new server connection if this is false after the first datagram.
+    /// </summary>
     public bool HasReceivedAuthenticPacket => _handshake.HasReceivedFromPeer;
 
     /// <summary>The authenticated key of the peer; empty before the handshake is complete.</summary>
@@ -99,7 +102,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>The local connection ids of the active path.</summary>
     public LocalConnectionIds LocalIds => _ids.Local;
 
-    /// <summary>The peer's connection ids of the active path.</summary>
+    /// <summary>The connection ids that the peer issued for the active path.</summary>
     public RemoteConnectionIds RemoteIds => _ids.Remote;
 
     public ConnectionStatistics Statistics { get; } = new();
@@ -155,7 +158,9 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <param name="alpn">The accepted protocols, in order of preference.</param>
     /// <param name="originalDestination">The destination id of the client's first Initial, before any Retry.</param>
     /// <param name="initialKeys">The keys derived from the packet's destination id. The connection takes ownership.</param>
-    /// <param name="retrySource">The source id of our Retry, if the Initial carries its token. This validates the address.</param>
+    /// <param name="retrySource">
+    /// The source id of our Retry packet, if the Initial contains a Retry token. A non-null value means that the address is validated.
+    /// </param>
     /// <param name="isAddressValidated">Whether a token from an earlier connection has validated the address.</param>
     public static QuicConnectionCore Accept(
         ConnectionSettings settings, IConnectionOwner owner, ulong id, TimeSpan now, in PathAddress path,

@@ -9,7 +9,7 @@ internal struct RateWindow(int limit, TimeSpan length)
     private TimeSpan _start = TimeSpan.MinValue;
     private int _count;
 
-    /// <summary>Counts one occurrence; false when the window is exhausted.</summary>
+    /// <summary>Acquires a permit. Returns false if the limit for the current window has been reached.</summary>
     public bool TryTake(TimeSpan now)
     {
         if (_start == TimeSpan.MinValue || now - _start >= length)

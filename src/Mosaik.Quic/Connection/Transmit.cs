@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Connection;
 /// <param name="Length">Bytes used in the buffer.</param>
 /// <param name="SegmentSize">Size of every datagram but the last, which may be shorter. Equal to <see cref="Length"/>
 /// for one datagram.</param>
-/// <param name="Ecn">The mark to send with.</param>
+/// <param name="Ecn">The ECN codepoint of the datagrams.</param>
 internal readonly record struct Transmit(PathAddress Path, int Length, int SegmentSize, Ecn Ecn)
 {
     /// <summary>The maximum number of datagrams in a batch.</summary>

@@ -15,8 +15,8 @@ internal sealed class AesTransformHeaderProtection : HeaderProtection
     internal AesTransformHeaderProtection(ReadOnlySpan<byte> key)
     {
         _aes = Aes.Create();
-        // One block in ECB mode is the bare AES block function that RFC 9001 §5.4.3 asks for.
-#pragma warning disable CA5358 // No message is encrypted with it.
+        // Encrypting one block in ECB mode is the raw AES block function that RFC 9001 §5.4.3 requires.
+#pragma warning disable CA5358 // ECB only computes the mask and never encrypts a message.
         _aes.Mode = CipherMode.ECB;
 #pragma warning restore CA5358
         _aes.Padding = PaddingMode.None;

@@ -2,13 +2,13 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>The TLS 1.3 cipher suites that are offered and accepted, with their numbers on the wire.</summary>
+/// <summary>The supported TLS 1.3 cipher suites. The values are the TLS code points.</summary>
 internal enum CipherSuite : ushort
 {
     /// <summary>AES-128-GCM with SHA-256; also the suite of Initial packets.</summary>
     Aes128GcmSha256 = 0x1301,
 
-    /// <summary>AES-256-GCM with SHA-384; what two default endpoints negotiate.</summary>
+    /// <summary>AES-256-GCM with SHA-384. Endpoints with default options negotiate this suite.</summary>
     Aes256GcmSha384 = 0x1302,
 
     /// <summary>ChaCha20-Poly1305 with SHA-256.</summary>
@@ -25,7 +25,7 @@ internal static class CipherSuiteExtensions
 
     extension(CipherSuite suite)
     {
-        /// <summary>Whether the number is one of the three suites.</summary>
+        /// <summary>Whether the value is one of the three supported suites.</summary>
         internal bool IsKnown => suite is >= CipherSuite.Aes128GcmSha256 and <= CipherSuite.ChaCha20Poly1305Sha256;
 
         /// <summary>Whether the OS supports the suite. Windows 10 and Server 2019 lack ChaCha20-Poly1305.</summary>
@@ -34,7 +34,7 @@ internal static class CipherSuiteExtensions
         /// <summary>Length of the packet key and of the header-protection key in bytes.</summary>
         internal int KeyLength => suite == CipherSuite.Aes128GcmSha256 ? 16 : 32;
 
-        /// <summary>Length of the hash and of every secret of the key schedule in bytes.</summary>
+        /// <summary>The hash length in bytes, which is also the length of every secret in the key schedule.</summary>
         internal int HashLength => suite == CipherSuite.Aes256GcmSha384 ? 48 : 32;
 
         /// <summary>The hash of the suite.</summary>

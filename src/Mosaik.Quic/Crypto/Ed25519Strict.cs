@@ -9,19 +9,13 @@ namespace Mosaik.Quic.Crypto;
 /// Provides Ed25519 signing and strict verification. Mosaik uses this class for all its Ed25519 signatures.
 /// </summary>
 /// <remarks>
-/// <para>
-/// Verification rejects S ≥ L, and any key A or commitment R that is not the canonical encoding of a point of prime
-/// order. BouncyCastle's equation alone would accept an R with a small-order component. For points of prime order, it is
-/// equivalent to the cofactorless equation of RFC 8032 §5.1.7, which Rust peers use.
-/// </para>
-/// <para>
-/// Validating A costs a scalar multiplication, so the result is cached per key
-/// in a fixed-size table. Entries are immutable and published with a single reference write, so the
-/// table needs no lock; a lost race only repeats the work. Invalid keys are not cached.
-/// </para>
-/// <para>
-/// Verification takes variable time, because the key, message and signature are public. Signing takes constant time.
-/// </para>
+/// <para>In the notation of RFC 8032, A is the public key, (R, S) is the signature and L is the group order. Verification rejects S ≥ L,
+/// and any A or R that is not the canonical encoding of a prime-order point. Without this check, BouncyCastle would accept an R with a
+/// small-order component. For prime-order points, BouncyCastle's verification is equivalent to the cofactorless equation of RFC 8032
+/// §5.1.7, which Rust peers use.</para> <para>Validating A costs a scalar multiplication, so valid keys are cached in a fixed-size table.
+/// The table needs no lock, because entries are immutable and are published with a single reference write. At worst, concurrent threads
+/// validate the same key twice.</para> <para>Verification takes variable time, which is safe because the key, message and signature are
+/// public. Signing takes constant time.</para>
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class Ed25519Strict
@@ -78,8 +72,8 @@ public static class Ed25519Strict
 
     /// <summary>Returns whether the bytes decompress to a curve point. Peer ids are parsed with this check.</summary>
     /// <remarks>
-    /// The check is as lenient as that of Rust peers (curve25519-dalek): y is reduced modulo p, and small-order points
-    /// are accepted. No signature ever verifies with such a key.
+    /// This check matches the lenient parsing of Rust peers (curve25519-dalek): y is reduced modulo p, and small-order points are accepted.
+    /// <see cref="Verify"/> still rejects all signatures for non-canonical and small-order keys.
     /// </remarks>
     public static bool IsValidPoint(ReadOnlySpan<byte> publicKey)
     {

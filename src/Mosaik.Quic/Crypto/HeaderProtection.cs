@@ -12,7 +12,7 @@ internal abstract class HeaderProtection : IDisposable
     /// <summary>Bytes of mask: one for the first byte, up to four for the packet number.</summary>
     internal const int MaskLength = 5;
 
-    /// <summary>The implementation for the suite on this processor.</summary>
+    /// <summary>Creates the best available implementation for the cipher suite.</summary>
     internal static HeaderProtection Create(CipherSuite suite, ReadOnlySpan<byte> key)
     {
         if (suite == CipherSuite.ChaCha20Poly1305Sha256)
@@ -22,9 +22,7 @@ internal abstract class HeaderProtection : IDisposable
             : new AesTransformHeaderProtection(key);
     }
 
-    /// <summary>
-    /// Writes the five bytes of mask for the 16 bytes of <paramref name="sample"/>.
-    /// </summary>
+    /// <summary>Computes the 5-byte mask from the 16-byte <paramref name="sample"/>.</summary>
     internal abstract void ComputeMask(ReadOnlySpan<byte> sample, Span<byte> mask);
 
     /// <inheritdoc/>

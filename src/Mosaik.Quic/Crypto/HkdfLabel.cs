@@ -5,7 +5,7 @@ namespace Mosaik.Quic.Crypto;
 /// <summary>HKDF-Expand-Label of TLS 1.3 (RFC 8446 §7.1) over spans, without allocation.</summary>
 internal static class HkdfLabel
 {
-    /// <summary>The longest label without its prefix: the length field is one byte and counts the prefix.</summary>
+    /// <summary>The maximum label length, excluding the prefix. The one-byte length field covers both the prefix and the label.</summary>
     internal const int MaxLabelLength = byte.MaxValue - PrefixLength;
 
     private const int PrefixLength = 6;
@@ -42,8 +42,8 @@ internal static class HkdfLabel
             HKDF.Expand(hash, secret, output, info[..length]);
             return;
         }
-        // Single-block fast path (RFC 5869 §2.3): T(1) = HMAC(secret, info ‖ 1). It covers everything except long exports, and avoids the
-        // allocation in HKDF.Expand.
+        // Single-block fast path (RFC 5869 §2.3): T(1) = HMAC(secret, info ‖ 1). This avoids the allocation in HKDF.Expand. Only the TLS
+        // exporter ever requests more than one block.
         info[length++] = 1;
         Span<byte> block = stackalloc byte[HMACSHA384.HashSizeInBytes];
         if (isSha384)

@@ -3,8 +3,8 @@ using System.Security.Cryptography;
 namespace Mosaik.Quic.Crypto;
 
 /// <summary>
-/// The keys of Initial packets, which anyone can derive from the first destination connection ID of the client, or
-/// from the source connection ID of a Retry (RFC 9001 §5.2).
+/// Derives the keys for Initial packets (RFC 9001 §5.2). These keys are not secret: they depend only on the client's first destination
+/// connection ID, or on the source connection ID of a Retry packet.
 /// </summary>
 internal static class InitialKeys
 {

@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>The key-exchange groups that are offered and accepted, with their numbers on the wire.</summary>
+/// <summary>The supported key exchange groups. The values are the TLS code points.</summary>
 internal enum NamedGroup : ushort
 {
     /// <summary>NIST P-256 with uncompressed points.</summary>

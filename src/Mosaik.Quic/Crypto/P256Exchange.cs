@@ -15,7 +15,7 @@ internal sealed class P256Exchange : KeyExchange
     private const int CoordinateLength = 32;
     private const byte UncompressedPoint = 4;
 
-    // A private key is out of range with probability 2^-32; a source that fails this often is broken.
+    // A random private key is out of range with probability 2^-32, so 16 failed attempts mean that the random source is broken.
     private const int MaxDraws = 16;
 
     private static readonly BigInteger Prime =
@@ -40,7 +40,7 @@ internal sealed class P256Exchange : KeyExchange
         point.Y!.CopyTo(_share.AsSpan(1 + CoordinateLength));
     }
 
-    /// <summary>Draws a private key uniformly from [1, order).</summary>
+    /// <summary>Generates a private key that is uniformly distributed in [1, order).</summary>
     internal static P256Exchange Create(RandomSource random)
     {
         var privateKey = new byte[CoordinateLength];

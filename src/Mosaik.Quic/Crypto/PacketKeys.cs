@@ -43,14 +43,16 @@ internal sealed class PacketKeys : IDisposable
         CryptographicOperations.ZeroMemory(key);
     }
 
-    /// <summary>Derives key, iv and header-protection key from a traffic secret of the suite's hash length.</summary>
+    /// <summary>
+    /// Derives the packet key, IV and header protection key from a traffic secret. The secret must be as long as the cipher suite's hash.
+    /// </summary>
     internal static PacketKeys FromSecret(CipherSuite suite, ReadOnlySpan<byte> secret)
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(secret.Length, suite.HashLength, nameof(secret));
         return new PacketKeys(suite, secret, shared: null);
     }
 
-    /// <summary>The next generation ("quic ku", RFC 9001 §6.1); it shares the header protection.</summary>
+    /// <summary>Derives the next key generation ("quic ku", RFC 9001 §6.1), which reuses the header protection key.</summary>
     internal PacketKeys NextGeneration()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
@@ -133,7 +135,7 @@ internal sealed class PacketKeys : IDisposable
         private byte _first;
     }
 
-    /// <summary>The header protection and how many generations still use it.</summary>
+    /// <summary>A reference-counted header protection instance that all key generations share.</summary>
     private sealed class SharedHeaderProtection(HeaderProtection protection)
     {
         internal HeaderProtection Protection { get; } = protection;

@@ -1,15 +1,17 @@
 namespace Mosaik.Quic.Crypto;
 
 /// <summary>
-/// Protects and unprotects whole packets in place: AEAD first and header protection after it when sending, the other
-/// way round when receiving (RFC 9001 §5.3, §5.4).
+/// Applies and removes packet protection in place (RFC 9001 §5.3, §5.4). The sender encrypts the payload and then masks the header. The
+/// receiver reverses these steps.
 /// </summary>
 internal static class PacketProtection
 {
     /// <summary>Length of the authentication tag of every suite.</summary>
     internal const int TagLength = Aead.TagLength;
 
-    /// <summary>The sample starts this far after the start of the packet number, whatever its length.</summary>
+    /// <summary>
+    /// The offset of the header protection sample from the start of the packet number field. It does not depend on the field's length.
+    /// </summary>
     internal const int SampleOffset = 4;
 
     /// <summary>The minimum combined length of packet number and plaintext that leaves enough bytes to sample (RFC 9001 §5.4.2).</summary>
@@ -21,10 +23,12 @@ internal static class PacketProtection
     private const byte PacketNumberLengthBits = 0x03;
 
     /// <summary>
-    /// Seals <paramref name="packet"/>, laid out as header, packet number, payload and 16 bytes of room for the tag,
-    /// and then protects its header.
+    /// Encrypts <paramref name="packet"/> and then applies header protection. The buffer contains the header, the packet number, the
+    /// payload and 16 bytes reserved for the tag.
     /// </summary>
-    /// <exception cref="ArgumentException">The packet is too short to be sampled; its builder must pad it.</exception>
+    /// <exception cref="ArgumentException">
+    /// The packet is too short for the header protection sample. The caller must pad short packets.
+    /// </exception>
     internal static void Seal(
         PacketKeys keys,
         Span<byte> packet,
@@ -46,8 +50,8 @@ internal static class PacketProtection
     }
 
     /// <summary>
-    /// Removes header protection in place and reads the truncated packet number. False when the packet is too short to
-    /// be sampled; it is then unchanged.
+    /// Removes header protection in place and reads the truncated packet number. Returns false, leaving the packet unchanged, if the packet
+    /// is too short to contain a sample.
     /// </summary>
     internal static bool TryRemoveHeaderProtection(
         HeaderProtection hp,

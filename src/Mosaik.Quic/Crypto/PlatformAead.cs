@@ -2,7 +2,10 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Quic.Crypto;
 
-/// <summary>AEAD ciphers from the base class library: ChaCha20-Poly1305, and AES-GCM if the built-in one is not used.</summary>
+/// <summary>
+/// Wraps the .NET AEAD ciphers. Used for ChaCha20-Poly1305, and for AES-GCM when <see cref="AesGcmInstructions"/> is unsupported or
+/// disabled.
+/// </summary>
 internal sealed class PlatformAead : Aead
 {
     private readonly AesGcm? _aes;
@@ -16,7 +19,7 @@ internal sealed class PlatformAead : Aead
             _aes = new AesGcm(key, TagLength);
     }
 
-    // One of the two is always set by the constructor.
+    // Used only when _aes is null, in which case the constructor has set _chaCha.
     private ChaCha20Poly1305 ChaCha => _chaCha!;
 
     /// <inheritdoc/>

@@ -21,8 +21,8 @@ internal static class RetryIntegrityTag
     ];
 
     /// <summary>
-    /// Computes the tag of a Retry packet without its tag, sent in answer to an Initial for
-    /// <paramref name="originalDestination"/>.
+    /// Computes the integrity tag of a Retry packet. <paramref name="originalDestination"/> is the destination connection id of the Initial
+    /// packet that triggered the Retry.
     /// </summary>
     internal static void Compute(
         ReadOnlySpan<byte> originalDestination,
@@ -35,12 +35,12 @@ internal static class RetryIntegrityTag
         pseudo[0] = (byte)originalDestination.Length;
         originalDestination.CopyTo(pseudo.AsSpan(1));
         retryWithoutTag.CopyTo(pseudo.AsSpan(1 + originalDestination.Length));
-        // A Retry is rare and outside every hot path: an AEAD object per packet is fine here.
+        // Retry packets are rare, so creating a cipher object per packet is acceptable.
         using var aes = new AesGcm(Key, Length);
         aes.Encrypt(Nonce, default, default, tag[..Length], pseudo);
     }
 
-    /// <summary>Whether a whole Retry packet ends in the right tag.</summary>
+    /// <summary>Returns whether the integrity tag at the end of a Retry packet is valid.</summary>
     internal static bool Verify(ReadOnlySpan<byte> originalDestination, ReadOnlySpan<byte> retry)
     {
         if (retry.Length < Length || originalDestination.Length > MaxConnectionIdLength)

@@ -4,7 +4,7 @@ using Org.BouncyCastle.Math.EC.Rfc7748;
 namespace Mosaik.Quic.Crypto;
 
 /// <summary>
-/// X25519 (RFC 7748 §5). A result of zero, which a peer can force with a point of small order, is refused.
+/// The X25519 key exchange (RFC 7748 §5). Rejects an all-zero shared secret, which a peer can force by sending a small-order point.
 /// </summary>
 internal sealed class X25519Exchange : KeyExchange
 {
@@ -18,7 +18,7 @@ internal sealed class X25519Exchange : KeyExchange
     {
     }
 
-    /// <summary>Makes a key from 32 random bytes.</summary>
+    /// <summary>Generates a key from 32 random bytes.</summary>
     internal static X25519Exchange Create(RandomSource random)
     {
         var exchange = new X25519Exchange();

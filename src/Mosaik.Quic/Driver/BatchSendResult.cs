@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Driver;
 
-/// <summary>Why <see cref="BatchSender"/> has stopped.</summary>
+/// <summary>The reason why <see cref="BatchSender"/> stopped sending.</summary>
 internal enum BatchSendResult
 {
     /// <summary>The batch limit was reached.</summary>

@@ -5,11 +5,12 @@ using Mosaik.Quic.Turns;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>Polls the connections for datagrams and writes them to the sockets. Requires the driver lock (<see cref="TurnGate"/>).</summary>
+/// <summary>Polls the connections for datagrams and writes them to the sockets. The caller must hold the <see cref="TurnGate"/>.</summary>
 /// <param name="core">The connections.</param>
 /// <param name="sockets">The sockets.</param>
 /// <param name="isKeyLogging">
-/// Disables segmentation offload, because a capture shows a segmented send as one packet that tools cannot decrypt.
+/// Whether TLS key logging is enabled. If so, segmentation offload is not used, because a packet capture shows a segmented send as one
+/// large packet that tools cannot decrypt.
 /// </param>
 /// <param name="logger">The log.</param>
 internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets, bool isKeyLogging, ILogger logger)

@@ -77,7 +77,7 @@ internal sealed partial class ConnectionDriver
 
     private sealed class MigrateOperation(ConnectionDriver connection, IPEndPoint remote) : DriverOperation<bool>(connection.Driver)
     {
-        // With TLS key logging, a connection keeps its dedicated socket.
+        // A connection has a dedicated socket when TLS key logging is enabled. Keep using that socket after the migration.
         private readonly PathAddress _to = connection.Core.Path.DedicatedSocket is var dedicated and not 0
             ? new PathAddress(remote, null, dedicated)
             : connection.Driver.PathTo(remote);

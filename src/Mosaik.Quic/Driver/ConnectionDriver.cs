@@ -6,12 +6,12 @@ using Mosaik.Waiting;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Connects a <see cref="QuicConnection"/> to its protocol core and tracks its pending operations. All state requires the driver lock
-/// (<see cref="TurnGate"/>), except values that are published for lock-free reads.
+/// Connects a <see cref="QuicConnection"/> to its protocol state machine and tracks its pending operations. The <see cref="TurnGate"/>
+/// protects all state, except values that are published for lock-free reads.
 /// </summary>
 internal sealed partial class ConnectionDriver : IConnectionListener
 {
-    /// <summary>The round-trip time is published at most this often.</summary>
+    /// <summary>The minimum interval between updates of <see cref="SmoothedRtt"/>.</summary>
     private static readonly TimeSpan RttSamplingInterval = TimeSpan.FromMilliseconds(250);
 
     private static long LastId;
@@ -166,7 +166,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         Volatile.Write(ref _smoothedRttTicks, Core.SmoothedRtt.Ticks);
     }
 
-    /// <summary>The close packet has been handed to the network.</summary>
+    /// <summary>Completes the pending close operations after the CONNECTION_CLOSE packet has been sent.</summary>
     public void OnCloseSent()
     {
         while (_closing.TryTake(out var operation))
@@ -290,7 +290,8 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     {
         _streams.Remove(stream.Id);
         _streamsByAge.Remove(stream.ListNode!); // set when it was added
-        // A stream that finished before it was accepted has been reset. Drop it, so that a peer cannot accumulate such streams.
+        // If the application has not accepted this stream yet, the peer must have reset it. Remove it from the accept queue, so that a peer
+        // cannot fill the queue with reset streams.
         if (!stream.IsLocal)
             QueuesFor(stream.IsBidirectional).Ready.Remove(stream);
     }
@@ -304,8 +305,8 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     }
 
     /// <summary>
-    /// The queues for one stream type: unaccepted incoming streams, pending accepts, and opens blocked by the peer's limit. At least one of
-    /// the first two is always empty.
+    /// The queues for one stream type. Ready holds incoming streams that have not been accepted. Accepting holds accept calls, which wait
+    /// only while Ready is empty. Opening holds open calls that are blocked by the peer's stream limit.
     /// </summary>
     private sealed class StreamQueues
     {

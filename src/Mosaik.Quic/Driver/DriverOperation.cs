@@ -7,10 +7,10 @@ namespace Mosaik.Quic.Driver;
 /// the source of the caller's task.
 /// </summary>
 /// <remarks>
-/// All state except the token requires the driver lock (<see cref="TurnGate"/>). The caller posts the operation, or marks it as waiting if
-/// it already holds the lock. The operation completes exactly once, through <see cref="SetResult"/> or <see cref="SetException"/>, and can be reused
-/// after its result is fetched. Cancellation is also posted as work, so it never races with a running operation, and has no effect on a
-/// completed one.
+/// The <see cref="TurnGate"/> protects all state except the cancellation token. To start an operation, post it to the event loop, or call
+/// <see cref="BeginWaiting"/> if the lock is already held. The operation completes exactly once, through <see cref="SetResult"/> or
+/// <see cref="SetException"/>, and can be reused after its result is fetched. Cancellation is also posted to the event loop, so it never
+/// races with a running operation. Cancelling a completed operation has no effect.
 /// </remarks>
 internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSource<T>(driver.Scheduler), IWork
 {

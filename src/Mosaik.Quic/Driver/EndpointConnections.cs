@@ -6,7 +6,7 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Tracks an endpoint's connections, its accept queue and its pending closes. Requires the driver lock (<see cref="TurnGate"/>).
+/// Tracks an endpoint's connections, its accept queue and its pending close operations. The caller must hold the <see cref="TurnGate"/>.
 /// </summary>
 internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpointCore core, ILogger logger)
 {
@@ -48,7 +48,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     public ValueTask<QuicConnection> AcceptAsync(CancellationToken cancellationToken) =>
         driver.Start(new AcceptOperation(this, driver), cancellationToken);
 
-    /// <summary>A handshake is complete.</summary>
+    /// <summary>Handles a completed handshake. An incoming connection completes a pending accept call or joins the accept queue.</summary>
     public void OnConnected(ConnectionDriver connection)
     {
         Log.Connected(
@@ -66,7 +66,10 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         }
     }
 
-    /// <summary>Handles ICMP "port unreachable" for the datagram that starts with these bytes. Any thread may call it.</summary>
+    /// <summary>
+    /// Handles an ICMP "port unreachable" message. <paramref name="quoted"/> is the start of the rejected datagram. This method is
+    /// thread-safe.
+    /// </summary>
     public void OnPortClosed(ReadOnlySpan<byte> quoted)
     {
         // Only established connections are of interest, and their packets have a short header.
@@ -79,7 +82,9 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     public void OnClosed(ConnectionDriver connection, QuicCloseInfo info) =>
         Log.Closed(logger, connection.Id, connection.RemoteEndPoint, info);
 
-    /// <summary>Removes a drained connection, also from the accept queue, so that dead connections cannot accumulate there.</summary>
+    /// <summary>
+    /// Removes a drained connection from the connection list and the accept queue, so that closed connections do not accumulate.
+    /// </summary>
     public void OnDrained(ConnectionDriver connection)
     {
         if (connection.ListNode is { } node)
@@ -92,7 +97,10 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     /// <summary>Registers a connection whose caller waits for the close packet to be sent.</summary>
     public void AddPendingClose(ConnectionDriver connection) => _pendingCloses.Add(connection);
 
-    /// <summary>Completes the closes whose packet has been sent. Call only when no batch is blocked.</summary>
+    /// <summary>
+    /// Completes the close operations whose CONNECTION_CLOSE packet has been sent. Call only when no datagrams are waiting for a blocked
+    /// socket.
+    /// </summary>
     public void CompletePendingCloses() => _pendingCloses.RemoveAll(static connection =>
     {
         if (connection.Core.IsClosePending)
@@ -118,7 +126,8 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         driver.Turns.TimerResolution.SetHighResolution(false);
     }
 
-    // ICMP is not authenticated. A sender that is not on the path cannot guess the connection id (RFC 9000, section 14.2.1).
+    // ICMP is not authenticated, so accept a report only if it contains a current connection id, which an off-path attacker cannot guess
+    // (RFC 9000 §14.2.1).
     private void ReportPortClosed(byte[] destination)
     {
         Interlocked.Decrement(ref _queuedReports);

@@ -19,7 +19,8 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
     public int DedicatedSocket => dedicatedSocket;
 
     /// <summary>
-    /// Whether the socket belongs to <see cref="SideSockets"/>. It then has the number of the shared socket that it substitutes for.
+    /// Whether the socket is used instead of a shared socket for one remote address (see <see cref="SideSockets"/>). If so,
+    /// <see cref="Number"/> identifies that shared socket.
     /// </summary>
     public bool IsSide { get; init; }
 
@@ -28,10 +29,13 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
     /// <summary>The error that stopped the socket; null while it works.</summary>
     public Exception? Failure { get; set; }
 
-    /// <summary>When this socket replaced a failed one.</summary>
+    /// <summary>The time at which the socket was opened, if it replaces a failed socket.</summary>
     public TimeSpan OpenedAt { get; init; }
 
-    /// <summary>When the endpoint closes unless the socket has been replaced; null before the first failure.</summary>
+    /// <summary>
+    /// The deadline for replacing this socket after a failure. If the deadline is missed, the endpoint closes. Null before the first
+    /// failure.
+    /// </summary>
     public TimeSpan? ReopenDeadline { get; set; }
 
     public void OnReceived(ReceivedDatagrams datagrams) => OnReceivedBatch(new(in datagrams));

@@ -8,8 +8,8 @@ using Mosaik.Quic.Paths;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Manages an endpoint's shared sockets and those dedicated to one connection or remote address. Requires the driver lock
-/// (<see cref="TurnGate"/>).
+/// Manages an endpoint's sockets: shared sockets, dedicated sockets (one per connection) and side sockets (one per remote address). The
+/// caller must hold the <see cref="TurnGate"/>.
 /// </summary>
 /// <remarks>
 /// <para>The OS may close a socket when its interface goes down, and some systems close all sockets on any network change. The socket is
@@ -25,7 +25,9 @@ internal sealed class EndpointSockets
 
     private static readonly TimeSpan ReopenInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Limits dedicated sockets, which each need a thread and buffers. Further connections use a shared socket.</summary>
+    /// <summary>
+    /// The maximum number of dedicated sockets, each of which needs a thread and buffers. Further connections use a shared socket.
+    /// </summary>
     private const int MaxDedicatedSockets = 256;
 
     private readonly QuicEndpointDriver _driver;
@@ -63,13 +65,13 @@ internal sealed class EndpointSockets
         _shared = [.. entries];
     }
 
-    /// <summary>Where the endpoint listens.</summary>
+    /// <summary>The local addresses of the shared sockets.</summary>
     public IPEndPoint[] LocalEndPoints => [.. _shared.Select(static entry => entry.Local)];
 
-    /// <summary>The sockets dedicated to individual remote addresses.</summary>
+    /// <summary>The side sockets, each of which serves one remote address.</summary>
     public SideSockets Side { get; } = new();
 
-    /// <summary>When <see cref="Reopen"/> is due; null if no socket is missing.</summary>
+    /// <summary>When <see cref="Reopen"/> must be called; null if no socket needs to be replaced.</summary>
     public TimeSpan? ReopenAt => _reopenAt;
 
     /// <summary>Starts receiving.</summary>
@@ -79,7 +81,7 @@ internal sealed class EndpointSockets
             entry.Socket.Start(entry);
     }
 
-    /// <summary>The socket of a path; null if there is none at the moment.</summary>
+    /// <summary>Returns the socket for a path, or null if that socket has failed or is closed.</summary>
     public IDatagramSocket? For(in PathAddress path)
     {
         if (path.DedicatedSocket == 0 && Side.For(path.Remote) is { } side)
@@ -118,7 +120,7 @@ internal sealed class EndpointSockets
         return new PathAddress(remote, null, _lastDedicatedId);
     }
 
-    /// <summary>Opens a socket dedicated to <paramref name="remote"/>. Failures are only logged.</summary>
+    /// <summary>Opens a side socket for <paramref name="remote"/>. Failures are only logged.</summary>
     public void OpenSide(TimeSpan now, IPEndPoint local, IPEndPoint remote)
     {
         if (!Side.CanAdd(remote))
@@ -149,7 +151,7 @@ internal sealed class EndpointSockets
     }
 
     /// <summary>
-    /// Schedules the replacement of a failed shared socket. Returns false if replacements kept failing until the deadline, so that the
+    /// Schedules the replacement of a failed shared socket. Returns false if the replacement deadline has passed, in which case the
     /// endpoint must close.
     /// </summary>
     public bool OnFailed(EndpointSocket entry, Exception exception, TimeSpan now)

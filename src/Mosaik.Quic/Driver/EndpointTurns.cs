@@ -5,15 +5,17 @@ using Mosaik.Waiting;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// The endpoint's event loop. It has no thread of its own, and runs on a receive, application, timer or scheduler thread, one at a time.
+/// The endpoint's event loop. The loop has no dedicated thread. It runs on whichever receive, application, timer or scheduler thread holds
+/// the <see cref="TurnGate"/>.
 /// </summary>
 /// <remarks>
-/// <para>A thread with work tries to acquire the driver lock (<see cref="TurnGate"/>) and then calls the core directly. If the lock is
-/// held, the thread queues its work for the holder instead of blocking. A packet is therefore usually decrypted, delivered and answered on
-/// the thread that received it.</para> <para>A <em>turn</em> is one run of the loop: posted work, expired timers, event dispatch and
-/// transmission, repeated until nothing is left or the time budget is spent. It then arms the timer. <see cref="TurnPolicy"/> decides which
-/// thread runs a turn, and when.</para> <para>The clock is read once per iteration. No user code runs under the lock; continuations are
-/// posted.</para>
+/// <para>A thread that has work tries to acquire the lock and then calls the protocol code directly. If another thread holds the lock, the
+/// work is queued for that thread instead of blocking the caller. A packet is therefore usually decrypted, delivered and answered on the
+/// thread that received it.</para> <para>A <em>turn</em> is one run of the loop. A turn runs posted work, handles expired timers,
+/// dispatches events and sends datagrams. It repeats these steps until no work is left or its time budget is spent, and then arms the
+/// timer. <see cref="TurnPolicy"/> decides when and on which thread a turn runs.</para> <para>A <em>reader</em> is application code that
+/// awaits received data. No application code runs under the lock, because continuations are always deferred. The clock is read once per
+/// iteration.</para>
 /// </remarks>
 internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
 {
@@ -48,8 +50,8 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     public TimeSpan Now { get; private set; }
 
     /// <summary>
-    /// Whether a turn is already pending. Valid right after acquiring the lock: a thread that left work has either requested a turn, or is
-    /// a receive thread that will do so after running its reader.
+    /// Whether another thread is already responsible for running a turn. Valid only immediately after acquiring the lock. If there is work
+    /// at that point, the previous lock holder has either requested a turn or will request one after it has run a reader inline.
     /// </summary>
     public bool IsTurnPending => _work.HasWork;
 
@@ -62,7 +64,9 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         return true;
     }
 
-    /// <summary>Tries to acquire the lock for a write of <paramref name="length"/> bytes. A small write spins briefly.</summary>
+    /// <summary>
+    /// Tries to acquire the lock for a write of <paramref name="length"/> bytes. For a small write, spins briefly if the lock is held.
+    /// </summary>
     public bool TryEnterToWrite(int length)
     {
         if (!(TurnPolicy.ShouldSpinToWrite(length) ? _gate.TryEnterWithSpin() : _gate.TryEnter()))
@@ -93,8 +97,8 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     }
 
     /// <summary>
-    /// Acquires the lock for received datagrams, if it is free. Runs queued work first, because it may contain older datagrams, and
-    /// reordering would look like packet loss.
+    /// Tries to acquire the lock in order to process received datagrams. Runs queued work first, because the queue may contain older
+    /// datagrams, and processing datagrams out of order would look like packet loss.
     /// </summary>
     public bool TryEnterToReceive()
     {
@@ -114,7 +118,10 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
         return true;
     }
 
-    /// <summary>Dispatches events and releases the lock after receiving. This precedes sending, so that a reader can run inline first.</summary>
+    /// <summary>
+    /// Dispatches events and releases the lock after datagrams were processed. Responses are sent later, so that a reader can run inline
+    /// first.
+    /// </summary>
     public void LeaveAfterReceive()
     {
         try
@@ -166,7 +173,10 @@ internal sealed class EndpointTurns : IThreadPoolWorkItem, IDisposable
     /// <summary>Queues work from a receive thread, and runs it if the lock is free.</summary>
     public void PostReceived(IWork work) => _gate.Post(work, TurnBudget.DriverThread);
 
-    /// <summary>Runs a turn now if the lock is free. Otherwise the holder, which may be the caller, runs it on release.</summary>
+    /// <summary>
+    /// Runs a turn now if the lock is free. Otherwise the thread that holds the lock, possibly the calling thread, runs the turn when it
+    /// releases the lock.
+    /// </summary>
     public void Request() => _gate.RequestTurn();
 
     /// <summary>Runs the scheduled turn.</summary>

@@ -1,9 +1,9 @@
 namespace Mosaik.Quic.Driver;
 
-/// <summary>A work item that runs under the driver lock (<see cref="TurnGate"/>).</summary>
+/// <summary>A work item that runs under the endpoint's <see cref="TurnGate"/>.</summary>
 internal interface IWork
 {
-    /// <summary>The next item in the <see cref="WorkQueue"/>, which owns this link while the item is queued.</summary>
+    /// <summary>The next item in the <see cref="WorkQueue"/>. Only the queue may change this property while the item is queued.</summary>
     IWork? Next { get; set; }
 
     /// <summary>Runs on the thread that holds the lock. Must not throw.</summary>

@@ -14,7 +14,7 @@ namespace Mosaik.Quic.Driver;
 /// (<see cref="EndpointSockets"/>), the send path (<see cref="BatchSender"/>) and the connection drivers
 /// (<see cref="EndpointConnections"/>).
 /// </summary>
-/// <remarks>Public members are thread-safe unless they require the driver lock (<see cref="TurnGate"/>).</remarks>
+/// <remarks>Public members are thread-safe, except for members whose comment says that they require the <see cref="TurnGate"/>.</remarks>
 internal sealed class QuicEndpointDriver : ITurnWork
 {
     /// <summary>How long closing waits for a blocked socket to accept the close packets.</summary>
@@ -121,7 +121,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         return task;
     }
 
-    /// <summary>See <see cref="QuicEndpoint.ConnectAsync"/>; arguments are checked and copied.</summary>
+    /// <summary>Implements <see cref="QuicEndpoint.ConnectAsync"/>, which has already validated and copied the arguments.</summary>
     public ValueTask<QuicConnection> ConnectAsync(
         IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn, CancellationToken cancellationToken) =>
         Start(new ConnectOperation(this, remote, peerKey, serverName, alpn), cancellationToken);
@@ -185,7 +185,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
     /// <exception cref="QuicException">The connection limit is reached, or a socket cannot be opened.</exception>
     public ConnectionDriver Connect(IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn)
     {
-        // Address discovery (no peer key) must observe the shared socket, never a dedicated one.
+        // An empty peer key means address discovery. Use the shared socket, because the goal is to learn that socket's public address.
         var path = peerKey.IsEmpty ? _sockets.PathTo(remote) : _sockets.CreateClientPath(remote);
         if (_core.Connect(Now, path, peerKey, serverName, alpn) is { } core)
             return Connections.Register(core);
@@ -235,7 +235,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         }
 
         datagrams.Release();
-        // The datagrams of one batch have one sender, and nearly always one connection.
+        // Notify only the last connection. A batch has a single sender, so its datagrams almost always belong to the same connection.
         connection?.Listener?.OnReceived(Now);
     }
 

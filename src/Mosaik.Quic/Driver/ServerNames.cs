@@ -1,7 +1,8 @@
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// The name a client puts into SNI: the server's key in base32hex, under a domain that does not exist.
+/// Builds the TLS server name (SNI) that a client sends: the server's public key in base32hex, followed by the reserved domain
+/// ".iroh.invalid".
 /// </summary>
 internal static class ServerNames
 {
@@ -9,7 +10,7 @@ internal static class ServerNames
     private const string Domain = ".iroh.invalid";
     private const int BitsPerDigit = 5;
 
-    /// <summary>The name of the server that owns <paramref name="publicKey"/>.</summary>
+    /// <summary>Returns the server name for <paramref name="publicKey"/>.</summary>
     public static string Of(ReadOnlySpan<byte> publicKey)
     {
         Span<char> name = stackalloc char[((publicKey.Length * 8) + BitsPerDigit - 1) / BitsPerDigit];

@@ -3,15 +3,18 @@ using System.Net;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Extra sockets that each replace the shared socket for one remote address, because the NAT admits that address only on that port. They
-/// are transparent to connections. Requires the driver lock (<see cref="TurnGate"/>).
+/// Manages side sockets. A side socket is used instead of the endpoint's shared socket for one remote address, because the local NAT
+/// forwards that address's packets only to the side socket's port. Connections are unaware of side sockets. The caller must hold the
+/// <see cref="TurnGate"/>.
 /// </summary>
 internal sealed class SideSockets
 {
-    /// <summary>Limits open sockets, which each need a thread and buffers.</summary>
+    /// <summary>The maximum number of side sockets, each of which needs a thread and buffers.</summary>
     public const int MaxCount = 64;
 
-    /// <summary>A socket that has received nothing for this long has no connections left, and its NAT mapping has expired.</summary>
+    /// <summary>
+    /// A socket is closed after receiving nothing for this long. By then, its connections have timed out and its NAT mapping has expired.
+    /// </summary>
     public static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(40);
 
     private readonly Dictionary<IPEndPoint, EndpointSocket> _byRemote = [];

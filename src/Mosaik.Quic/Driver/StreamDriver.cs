@@ -7,9 +7,9 @@ namespace Mosaik.Quic.Driver;
 /// Connects a <see cref="QuicStream"/> to the protocol core. Tracks the pending read and write, and how each direction closed.
 /// </summary>
 /// <remarks>
-/// <see cref="QuicStream"/> calls its methods from any thread; everything else requires the driver lock (<see cref="TurnGate"/>). An
-/// operation that completes synchronously does not use its operation object. Bytes are copied directly between the caller's memory and the
-/// core, even when another thread runs the operation.
+/// The methods that <see cref="QuicStream"/> calls are safe on any thread. All other members require the <see cref="TurnGate"/>. A read or
+/// write that completes synchronously does not need an operation object. Bytes are copied directly between the caller's memory and the
+/// core's buffers, even when another thread runs the operation.
 /// </remarks>
 internal sealed class StreamDriver
 {
@@ -223,7 +223,7 @@ internal sealed class StreamDriver
         _acknowledgements?.FailAll(_writeError);
     }
 
-    /// <summary>Everything written is acknowledged.</summary>
+    /// <summary>Completes the operations that wait for all written data to be acknowledged.</summary>
     public void OnAllAcknowledged()
     {
         while (_acknowledgements is not null && _acknowledgements.TryTake(out var operation))
@@ -306,7 +306,7 @@ internal sealed class StreamDriver
     {
         if (_finalReadResult.Status != StreamStatus.Open || _connection.ClosedError is not null)
             return;
-        // An earlier reset that has not been read yet takes precedence.
+        // If the peer has already reset the stream, later reads report that reset instead of the local abort.
         _finalReadResult = Core.Read(Id, []) is { Status: StreamStatus.Aborted } reset ? reset : new StreamResult(StreamStatus.Ended);
         Core.StopSending(Id, code);
         OnReadable();

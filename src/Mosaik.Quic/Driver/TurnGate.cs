@@ -3,14 +3,15 @@ using Mosaik.Quic.Turns;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// The driver lock: a combining lock that gives one thread at a time access to an endpoint's state. A thread that finds it held queues its
-/// work for the holder instead of blocking.
+/// A combining lock that gives one thread at a time access to an endpoint's state. If the lock is held, a thread queues its work for the
+/// lock holder instead of blocking.
 /// </summary>
 /// <remarks>
 /// <para>Call <see cref="TryEnter"/>. On success, access the state and call <see cref="Leave"/>; otherwise call <see cref="Post"/>. Leave
-/// checks the queue again after releasing the lock, so posted work is never lost.</para> <para>A <see cref="TurnBudget"/> limits how much
-/// posted work a thread runs. The scheduler runs the remainder.</para> <para>No user code runs under the lock: continuations are posted to
-/// the scheduler.</para>
+/// checks the queue again after releasing the lock, so posted work is never lost.</para> <para>A thread can also request a <em>turn</em>:
+/// one run of the endpoint's event loop, which sends packets and arms timers. A <see cref="TurnBudget"/> limits how much work the lock
+/// holder does. The remaining work is scheduled on another thread.</para> <para>No user code runs under the lock: continuations are posted
+/// to the scheduler.</para>
 /// </remarks>
 /// <param name="runPosted">Runs posted work within a budget.</param>
 /// <param name="handOver">Schedules another thread to run the remaining work.</param>
@@ -63,14 +64,14 @@ internal sealed class TurnGate(Action<TurnBudget> runPosted, Action handOver)
         handOver();
     }
 
-    /// <summary>Runs a turn (one pass of the event loop) and releases the lock.</summary>
+    /// <summary>Runs a turn and releases the lock.</summary>
     public void RunTurnAndLeave(in TurnBudget budget)
     {
         Interlocked.Exchange(ref _requested, 1);
         Leave(budget);
     }
 
-    /// <summary>Queues an item. The caller runs it if the lock is free; otherwise the holder does.</summary>
+    /// <summary>Queues a work item. If the lock is free, the calling thread runs the item. Otherwise the lock holder runs it.</summary>
     public void Post(IWork item, in TurnBudget budget)
     {
         _queue.Add(item);
@@ -78,9 +79,7 @@ internal sealed class TurnGate(Action<TurnBudget> runPosted, Action handOver)
             Leave(budget);
     }
 
-    /// <summary>
-    /// Requests a turn, which sends packets and arms timers. The caller runs it if the lock is free; otherwise the holder does.
-    /// </summary>
+    /// <summary>Requests a turn. If the lock is free, the calling thread runs the turn. Otherwise the lock holder runs it.</summary>
     public void RequestTurn()
     {
         // A full fence: either the holder sees the request, or this thread sees the released lock.

@@ -2,18 +2,27 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>An endpoint's clock and its single timer. Requires the driver lock (<see cref="TurnGate"/>), except in the timer callback.</summary>
+/// <summary>
+/// Provides an endpoint's clock and the single timer that wakes its event loop. The caller must hold the <see cref="TurnGate"/>. Only the
+/// timer callback runs without the lock.
+/// </summary>
 internal sealed class TurnTimer : IDisposable
 {
-    /// <summary>Stays below the system timers' limit of about seven weeks. A timer that fires early is rearmed.</summary>
+    /// <summary>
+    /// The longest delay that is passed to the system timer, whose limit is about seven weeks. For a later deadline, the timer fires early
+    /// and is rearmed.
+    /// </summary>
     private static readonly TimeSpan MaxDueTime = TimeSpan.FromDays(1);
 
     /// <summary>
-    /// An armed timer is postponed only by at least this much, for example after an idle connection's heartbeat is acknowledged.
+    /// When the deadline moves later, the timer is rescheduled only if the difference is at least this large. Otherwise the timer is left
+    /// to fire early. A large move occurs, for example, when an idle connection's heartbeat is acknowledged.
     /// </summary>
     private static readonly TimeSpan MinPostponement = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The minimum interval between postponements, which limits wake-ups of the timer thread.</summary>
+    /// <summary>
+    /// The minimum time between two postponements of the timer. Rescheduling can wake the timer thread, so its rate is limited.
+    /// </summary>
     private static readonly TimeSpan PostponementInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly TimeProvider _clock;
@@ -27,10 +36,10 @@ internal sealed class TurnTimer : IDisposable
 
     /// <summary>Creates the timer without arming it.</summary>
     /// <param name="clock">The time source.</param>
-    /// <param name="due">Called on a timer thread when the timer fires.</param>
-    public TurnTimer(TimeProvider clock, Action due)
+    /// <param name="callback">Called on a timer thread when the timer fires.</param>
+    public TurnTimer(TimeProvider clock, Action callback)
     {
-        (_clock, _callback) = (clock, due);
+        (_clock, _callback) = (clock, callback);
         _isRounding = ReferenceEquals(clock, TimeProvider.System);
         _epoch = clock.GetTimestamp();
         _timer = clock.StartTimer(
@@ -40,10 +49,13 @@ internal sealed class TurnTimer : IDisposable
     /// <summary>The time since an arbitrary epoch.</summary>
     public TimeSpan Elapsed => _clock.GetElapsedTime(_epoch);
 
-    /// <summary>Arms the timer if the deadline is earlier, or much later, than its due time. It may fire too early.</summary>
+    /// <summary>
+    /// Ensures that the timer fires by the deadline <paramref name="next"/>. The timer may fire earlier, because it is not rescheduled for
+    /// every change to a later deadline.
+    /// </summary>
     public void Arm(TimeSpan now, TimeSpan next)
     {
-        // The timer is one-shot and may fire slightly early.
+        // The timer is one-shot. After it has fired, it must be armed again even if the deadline has not passed yet.
         if (Volatile.Read(ref _hasFired))
         {
             Volatile.Write(ref _hasFired, false);

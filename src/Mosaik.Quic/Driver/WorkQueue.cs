@@ -2,8 +2,8 @@ namespace Mosaik.Quic.Driver;
 
 /// <summary>A lock-free, multi-producer FIFO queue of driver work. It is an intrusive linked list, so it does not allocate.</summary>
 /// <remarks>
-/// The producers bound its size: a stream has at most one pending read and one pending write, a socket has a fixed number of receive
-/// buffers, and every other item is an operation that its caller awaits.
+/// The queue needs no capacity limit, because its producers are bounded. A stream has at most one pending read and one pending write, a
+/// socket has a fixed number of receive buffers, and every other item is an operation that its caller awaits.
 /// </remarks>
 internal sealed class WorkQueue
 {
@@ -24,7 +24,7 @@ internal sealed class WorkQueue
         while (Interlocked.CompareExchange(ref _newest, item, newest) != newest);
     }
 
-    /// <summary>Takes everything, oldest first, linked by <see cref="IWork.Next"/>.</summary>
+    /// <summary>Removes all items and returns the oldest. The others follow in order through <see cref="IWork.Next"/>.</summary>
     public IWork? TakeAll()
     {
         if (IsEmpty)

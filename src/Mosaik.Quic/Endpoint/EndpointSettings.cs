@@ -4,9 +4,7 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Endpoint;
 
-/// <summary>
-/// Limits and keys of an endpoint core; the values are those of docs/protocol/quic.md#limits.
-/// </summary>
+/// <summary>The limits and keys of a <see cref="QuicEndpointCore"/>. The defaults are listed in docs/protocol/quic.md#limits.</summary>
 internal sealed record EndpointSettings
 {
     private const int ResetKeyLength = 32;
@@ -14,7 +12,7 @@ internal sealed record EndpointSettings
     /// <summary>The settings shared by all connections.</summary>
     public required ConnectionSettings Connection { get; init; }
 
-    /// <summary>The key of stateless reset tokens.</summary>
+    /// <summary>The secret key from which stateless reset tokens are derived.</summary>
     public required ReadOnlyMemory<byte> StatelessResetKey { get; init; }
 
     /// <summary>The initial value of <see cref="QuicEndpointCore.AcceptedAlpn"/>.</summary>
@@ -38,7 +36,7 @@ internal sealed record EndpointSettings
     /// <summary>The limit on received, unread bytes across all connections.</summary>
     public long ReceiveBudget { get; init; } = 256L * 1024 * 1024;
 
-    /// <summary>The part of <paramref name="options"/> that the core needs.</summary>
+    /// <summary>Creates the endpoint settings from <paramref name="options"/>.</summary>
     public static EndpointSettings From(
         QuicOptions options, Ed25519SigningKey identity, Action<string>? keyLog) => new()
         {
@@ -53,7 +51,10 @@ internal sealed record EndpointSettings
             ReceiveBudget = options.EndpointReceiveBudget,
         };
 
-    /// <summary>Derives a key that is stable across restarts (RFC 9000 §10.3.2) and does not reveal the seed.</summary>
+    /// <summary>
+    /// Derives a reset key from the endpoint's private identity key. The result is stable across restarts (RFC 9000 §10.3.2) and does not
+    /// reveal the identity key.
+    /// </summary>
     private static byte[] DeriveResetKey(ReadOnlySpan<byte> identitySeed)
     {
         var key = new byte[ResetKeyLength];

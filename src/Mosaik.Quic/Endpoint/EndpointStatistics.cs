@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Endpoint;
 
-/// <summary>Counters of an endpoint; plain fields, written by the endpoint core alone.</summary>
+/// <summary>The counters of an endpoint. Only <see cref="QuicEndpointCore"/> writes these fields.</summary>
 internal sealed class EndpointStatistics
 {
     public ulong EmptyDatagrams;
@@ -8,13 +8,13 @@ internal sealed class EndpointStatistics
     /// <summary>Incoming connections whose handshake was started.</summary>
     public ulong ConnectionsAccepted;
 
-    /// <summary>Initials dropped because of a limit on handshakes.</summary>
+    /// <summary>Initial packets dropped because too many handshakes were in progress.</summary>
     public ulong HandshakesDropped;
 
-    /// <summary>Initials answered with a close: CONNECTION_REFUSED or INVALID_TOKEN.</summary>
+    /// <summary>Initial packets rejected with CONNECTION_REFUSED or INVALID_TOKEN.</summary>
     public ulong ConnectionsRefused;
 
-    /// <summary>Initials answered with Retry.</summary>
+    /// <summary>Initial packets answered with a Retry packet.</summary>
     public ulong RetriesSent;
 
     /// <summary>Stateless resets sent.</summary>

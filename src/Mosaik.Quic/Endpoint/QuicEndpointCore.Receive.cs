@@ -10,7 +10,7 @@ namespace Mosaik.Quic.Endpoint;
 // Routes received datagrams to existing connections and accepts new connections.
 internal sealed partial class QuicEndpointCore
 {
-    /// <summary>The shortest destination id of a client's first Initial (RFC 9000 §7.2).</summary>
+    /// <summary>The minimum destination id length in a client's first Initial packet (RFC 9000 §7.2).</summary>
     private const int MinFirstDestinationLength = 8;
 
     /// <summary>Handles one datagram; its bytes are overwritten.</summary>
@@ -55,7 +55,7 @@ internal sealed partial class QuicEndpointCore
         var key = _tokenTableHash.Compute(datagram[^StatelessResetToken.Length..]);
         if (!_byResetToken.TryGetValue(key, out var candidates))
             return false;
-        // Handling a reset takes the connection out of the list.
+        // Iterate backward, because handling a reset can remove the connection from the list.
         for (var i = candidates.Count - 1; i >= 0; i--)
         {
             connection = candidates[i];
@@ -117,7 +117,8 @@ internal sealed partial class QuicEndpointCore
             case RetryTokenStatus.OtherAddress:
                 return DatagramOutcome.Dropped;
             case RetryTokenStatus.Stale:
-                // Treating this as a first Initial would produce transport parameters that contradict the Retry.
+                // The client has already followed a Retry. If we ignored the token, our transport parameters would omit that Retry and the
+                // client would reject them.
                 return TryQueueClose(path, header, QuicError.InvalidToken);
             case RetryTokenStatus.Unknown when !isValidated && UnfinishedHandshakes >= _settings.HandshakePressureThreshold:
                 return TryQueueRetry(now, path, header);

@@ -17,8 +17,8 @@ internal sealed partial class QuicEndpointCore
     private static readonly TimeSpan ResetInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
-    /// The burst limit for Version Negotiation packets, refilled by one per <see cref="NegotiationInterval"/>. Half of all random datagrams
-    /// look like an unknown version, and replying costs far more than receiving.
+    /// The maximum burst of Version Negotiation packets. After a burst, one packet is allowed per <see cref="NegotiationInterval"/>. The
+    /// limit is needed because half of all random datagrams parse as an unknown QUIC version, and replying costs far more than receiving.
     /// </summary>
     private const int NegotiationBurst = 32;
 
@@ -47,7 +47,8 @@ internal sealed partial class QuicEndpointCore
 
     private bool TryQueueStatelessReset(TimeSpan now, in PathAddress path, in ConnectionId id, int triggerLength)
     {
-        // Shorter than its trigger, so that two endpoints cannot reset each other indefinitely (RFC 9000 §10.3.3).
+        // Make the reset shorter than the datagram that triggered it, so that two endpoints cannot exchange resets indefinitely (RFC 9000
+        // §10.3.3).
         var length = Math.Min(triggerLength - 1, MaxStatelessReset);
         if (length < StatelessResetToken.MinDatagramLength || _replies.Count >= MaxQueuedReplies
             || (_lastReset is { } last && now - last < ResetInterval))

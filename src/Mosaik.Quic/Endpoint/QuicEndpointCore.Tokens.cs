@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Endpoint;
 // Address validation tokens for future connections, both issued and received (RFC 9000 §8.1.3).
 internal sealed partial class QuicEndpointCore
 {
-    /// <summary>The number of servers whose token is stored. The oldest is evicted.</summary>
+    /// <summary>The maximum number of stored tokens, one per server. The oldest entry is evicted first.</summary>
     private const int MaxStoredTokens = 256;
 
     /// <summary>The number of redeemed tokens remembered for replay protection. An evicted token could be replayed.</summary>
@@ -38,7 +38,7 @@ internal sealed partial class QuicEndpointCore
             _storedTokens.Remove(_storedTokenOrder.Dequeue());
     }
 
-    /// <summary>Each token is used only once, so that observers cannot link connections.</summary>
+    /// <summary>Removes and returns the token stored for a server. Reusing a token would let observers link the two connections.</summary>
     private byte[] TakeStoredToken(ReadOnlySpan<byte> server)
     {
         var key = ServerId(server);

@@ -8,15 +8,16 @@ namespace Mosaik.Quic.Endpoint;
 
 /// <summary>The sans-I/O core of an endpoint: routes datagrams and schedules all connections that share its sockets.</summary>
 /// <remarks>
-/// <para>A datagram is routed by its destination connection id: either a local id (eight random bytes) or the id of a client's first
-/// Initial. The latter stays routable for the connection's lifetime, because iroh clients send every Initial between several address pairs.
-/// An unroutable datagram may start a connection (an Initial of at least 1200 bytes, within the limits), be a peer's stateless reset, or
-/// get a stateless reply: Version Negotiation, Retry under load, CONNECTION_REFUSED when the accept queue is full, or a stateless
-/// reset.</para> <para>A connection queues itself when it may have work. When it has nothing more to send, its deadline is updated in the
-/// timer heap, so idle connections cost no CPU time.</para> <para>In each event loop turn, call <see cref="HandleDatagram"/>,
-/// <see cref="HandleTimeouts"/> and any connection operations. Then call <see cref="PollTransmit"/> and <see cref="TryPollEvent"/> until
-/// both return false (events may produce more output), and wait until <see cref="NextTimeout"/>. Call <see cref="OnAccepted"/> when the
-/// application accepts a connection. Not thread-safe.</para>
+/// <para>A datagram is routed by its destination connection id. This is either an id that the endpoint issued (eight random bytes) or the
+/// id that a client chose for its first Initial packet. The client's id stays routable for the connection's lifetime, because iroh (Rust)
+/// clients send a copy of every Initial packet over several address pairs.</para> <para>A datagram with an unknown id starts a connection
+/// if it is an Initial packet of at least 1200 bytes and the endpoint's limits allow it. Otherwise it may be a peer's stateless reset, or
+/// it may trigger a stateless reply: Version Negotiation, Retry under load, CONNECTION_REFUSED when the accept queue is full, or a
+/// stateless reset.</para> <para>A connection queues itself when it may have work. When it has nothing more to send, its deadline is
+/// updated in the timer heap, so idle connections cost no CPU time.</para> <para>In each event loop iteration, call
+/// <see cref="HandleDatagram"/>, <see cref="HandleTimeouts"/> and any connection operations. Then call <see cref="PollTransmit"/> and
+/// <see cref="TryPollEvent"/> until both return false (events may produce more output), and wait until <see cref="NextTimeout"/>. Call
+/// <see cref="OnAccepted"/> when the application accepts a connection. Not thread-safe.</para>
 /// </remarks>
 internal sealed partial class QuicEndpointCore : IConnectionOwner
 {
@@ -64,7 +65,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <summary>Incoming handshakes that are not complete.</summary>
     public int UnfinishedHandshakes { get; private set; }
 
-    /// <summary>Complete incoming connections that were not accepted yet.</summary>
+    /// <summary>The number of established incoming connections that the application has not accepted yet.</summary>
     public int AwaitingAccept { get; private set; }
 
     /// <summary>Received, unread bytes of all connections, as of each connection's last poll.</summary>
@@ -72,7 +73,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     public EndpointStatistics Statistics { get; } = new();
 
-    /// <summary>True when <see cref="PollTransmit"/> or <see cref="TryPollEvent"/> may have something.</summary>
+    /// <summary>Whether there may be datagrams to send or events to poll.</summary>
     public bool HasWork => _established.Count > 0 || _handshaking.Count > 0 || _withEvents.Count > 0 || _replies.Count > 0;
 
     /// <summary>
@@ -114,7 +115,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <summary>Records that the application has accepted an incoming connection.</summary>
     public void OnAccepted(QuicConnectionCore connection)
     {
-        // A pending accept can receive the connection before its handshake has been counted as complete.
+        // Update the handshake counters first. A waiting accept call can take the connection before OnWorkDone has updated them.
         CountHandshake(connection);
         if (!connection.Hooks.IsAwaitingAccept)
             return;
@@ -123,7 +124,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>
-    /// Fills the buffer with datagrams for one address; false when nothing is to be sent now. See
+    /// Fills the buffer with datagrams for one address. Returns false if there is nothing to send. See
     /// <see cref="QuicConnectionCore.PollTransmit"/>.
     /// </summary>
     public bool PollTransmit(TimeSpan now, Span<byte> buffer, out Transmit transmit)
@@ -150,7 +151,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>
-    /// Handles the OS rejecting the last <see cref="PollTransmit"/> batch as too large. Returns false if there is no smaller size.
+    /// Called when the OS rejects the last <see cref="PollTransmit"/> batch as too large. Returns false if the datagram size cannot be
+    /// reduced.
     /// </summary>
     public bool OnDatagramsRefused(TimeSpan now, int size) => _lastSender?.OnDatagramRefused(now, size) ?? false;
 
@@ -166,7 +168,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
         }
     }
 
-    /// <summary>The next event of any connection.</summary>
+    /// <summary>Dequeues the next event from any connection.</summary>
     public bool TryPollEvent(out QuicConnectionCore connection, out ConnectionEvent e)
     {
         while (_withEvents.TryPeek(out var first))
@@ -227,7 +229,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>
-    /// Uses a keyed hash so that lookup timing does not leak tokens. The connection then compares in constant time (RFC 9000 §10.3.1).
+    /// Returns the dictionary key for a reset token. The hash is keyed, so that lookup timing reveals nothing about stored tokens. After
+    /// the lookup, the connection compares the full token in constant time (RFC 9000 §10.3.1).
     /// </summary>
     private ulong TokenTableKey(in StatelessResetToken token)
     {
@@ -286,7 +289,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>
-    /// Tracks unread bytes. While the endpoint exceeds its budget, connections above their fair share get no more flow control credit.
+    /// Updates the total of unread bytes. While the total exceeds the endpoint's budget, connections that use more than an equal share are
+    /// frozen: they grant their peers no more flow control credit.
     /// </summary>
     private void CountBufferedBytes(QuicConnectionCore connection)
     {

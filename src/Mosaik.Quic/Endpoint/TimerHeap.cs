@@ -17,11 +17,11 @@ internal sealed class TimerHeap
     /// <summary>The earliest deadline, or null.</summary>
     public TimeSpan? Next => _count == 0 ? null : _heap[0].Hooks.Deadline;
 
-    /// <summary>The connection with the earliest deadline. Only when <see cref="Count"/> is not 0.</summary>
+    /// <summary>The connection with the earliest deadline. The heap must not be empty.</summary>
     public QuicConnectionCore First => _count > 0 ? _heap[0] : throw new InvalidOperationException(
         "The timer heap is empty.");
 
-    /// <summary>Inserts, moves or (with null) removes a connection.</summary>
+    /// <summary>Sets a connection's deadline. A null deadline removes the connection from the heap.</summary>
     public void Set(QuicConnectionCore connection, TimeSpan? deadline)
     {
         if (connection.Hooks.Deadline == deadline)

@@ -6,9 +6,10 @@ namespace Mosaik.Quic.Paths;
 
 /// <summary>The token of a NEW_TOKEN frame, which validates the client's address on a later connection (RFC 9000 §8.1.3).</summary>
 /// <remarks>
-/// Layout: expiry (8 bytes, big-endian ticks of the endpoint's monotonic clock) ‖ <c>ff</c> (distinguishes it from a
-/// <see cref="RetryToken"/>) ‖ 8 random bytes ‖ the first 16 bytes of HMAC-SHA256(token key, preceding fields ‖ client IP address). The
-/// port is excluded because it may change. A token is valid for one day and one connection, while the endpoint keeps its key.
+/// A token consists of the expiration time (8 bytes, big-endian ticks of the endpoint's monotonic clock), the byte <c>0xff</c> (to
+/// distinguish it from a <see cref="RetryToken"/>), 8 random bytes and a MAC. The MAC is the first 16 bytes of an HMAC-SHA256 over the
+/// preceding fields and the client's IP address. The client's port is excluded because it may change. A token can be used for one
+/// connection within one day. It becomes invalid when the endpoint restarts and generates a new key.
 /// </remarks>
 internal static class AddressToken
 {
@@ -33,7 +34,7 @@ internal static class AddressToken
     }
 
     /// <summary>Whether this endpoint instance issued the token for this address, and the token has not expired.</summary>
-    /// <param name="key">The key of the endpoint.</param>
+    /// <param name="key">The endpoint's secret HMAC key.</param>
     /// <param name="now">The current time.</param>
     /// <param name="client">The packet's source address.</param>
     /// <param name="token">The token that the client sent.</param>

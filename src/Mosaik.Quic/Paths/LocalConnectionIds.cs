@@ -6,15 +6,16 @@ namespace Mosaik.Quic.Paths;
 
 /// <summary>The connection ids that this side has issued to the peer (RFC 9000 §5.1.1).</summary>
 /// <remarks>
-/// <para>The handshake's id has sequence number 0. After the handshake, ids are issued up to the smaller of the peer's
+/// <para>The id used in the handshake has sequence number 0. After the handshake, ids are issued up to the smaller of the peer's
 /// active_connection_id_limit and <see cref="MaxActive"/>, and each retired id is replaced. We never ask the peer to retire ids. The
-/// endpoint generates the ids and their reset tokens.</para> <para>Call <see cref="SetPeerLimit"/> when the handshake completes, and
-/// <see cref="Add"/> a routable id while <see cref="MissingCount"/> is positive. <see cref="WriteFrames"/> and <see cref="OnLost"/> handle
-/// delivery. Stop routing each id that <see cref="OnRetired"/> returns.</para>
+/// endpoint generates the ids and their reset tokens.</para> <para>Call <see cref="SetPeerLimit"/> when the handshake completes. While
+/// <see cref="MissingCount"/> is positive, register a new id with the endpoint and pass it to <see cref="Add"/>. <see cref="WriteFrames"/>
+/// and <see cref="OnLost"/> deliver the ids to the peer. When <see cref="OnRetired"/> returns an id, remove that id from the endpoint's
+/// routing table.</para>
 /// </remarks>
 internal sealed class LocalConnectionIds
 {
-    /// <summary>Ids the peer may hold at once.</summary>
+    /// <summary>The maximum number of active ids.</summary>
     public const int MaxActive = 5;
 
     private readonly Entry[] _active = new Entry[MaxActive];
@@ -35,20 +36,20 @@ internal sealed class LocalConnectionIds
     /// <summary>Starts empty, for an additional path.</summary>
     public LocalConnectionIds(uint path) => (_path, _target) = (path, 0);
 
-    /// <summary>Ids the peer holds or is about to receive.</summary>
+    /// <summary>The number of active ids, including ids that have not been sent yet.</summary>
     public int Count => _count;
 
     /// <summary>The number of ids that need to be issued.</summary>
     public int MissingCount => Math.Max(0, _target - _count);
 
-    /// <summary>Whether NEW_CONNECTION_ID frames wait to be written.</summary>
+    /// <summary>Whether NEW_CONNECTION_ID frames are waiting to be sent.</summary>
     public bool HasPendingFrames => _pending > 0;
 
     public ConnectionId this[int index] => index < _count ? _active[index].Id : throw new ArgumentOutOfRangeException(nameof(index));
 
     public void SetPeerLimit(ulong activeConnectionIdLimit) => _target = (int)Math.Min(activeConnectionIdLimit, MaxActive);
 
-    /// <summary>Adds an id that already routes to the connection; its sequence number is returned.</summary>
+    /// <summary>Adds an id and returns its sequence number. The endpoint must already route the id to this connection.</summary>
     public ulong Add(in ConnectionId id, in StatelessResetToken token)
     {
         if (_count == MaxActive)
@@ -87,7 +88,7 @@ internal sealed class LocalConnectionIds
         }
     }
 
-    /// <summary>A RETIRE_CONNECTION_ID frame arrived.</summary>
+    /// <summary>Handles a RETIRE_CONNECTION_ID frame.</summary>
     /// <param name="sequence">The frame's sequence number.</param>
     /// <param name="packetDestination">The enclosing packet's destination id, which the frame must not retire (RFC 9000 §19.16).</param>
     /// <param name="retired">The id to stop routing, or null if it was already retired.</param>
@@ -111,7 +112,7 @@ internal sealed class LocalConnectionIds
         return null;
     }
 
-    /// <summary>A NEW_CONNECTION_ID frame was lost: it is sent again while the id is active.</summary>
+    /// <summary>Schedules a lost NEW_CONNECTION_ID frame for retransmission if its id is still active.</summary>
     public void OnLost(ulong sequence)
     {
         var index = IndexOf(sequence);

@@ -2,11 +2,12 @@ namespace Mosaik.Quic.Paths;
 
 /// <summary>The path MTU search algorithm (RFC 8899, RFC 9000 §14.3).</summary>
 /// <remarks>
-/// <para>Every path supports 1200 bytes. The maximum size is probed first, because most paths support it. A size is too large once
-/// <see cref="MaxProbes"/> probes are lost. A binary search then continues until the range is below <see cref="Resolution"/> bytes, and
-/// restarts after <see cref="SearchInterval"/> because routes change.</para> <para>A route's MTU can also shrink silently. When large datagrams
-/// are repeatedly lost (<see cref="OnBlackHole"/>), the size returns to 1200 and the next search waits for <see cref="BlackHoleCooldown"/>.</para>
-/// <para>Probes accompany other traffic, so no timer is needed.</para>
+/// <para>Every path supports 1200 bytes. The maximum size is probed first, because most paths support it. A size is considered too large
+/// once <see cref="MaxProbes"/> probes are lost. A binary search then continues until the remaining range is below <see cref="Resolution"/>
+/// bytes. The search restarts after <see cref="SearchInterval"/>, because routes change.</para> <para>A route's MTU can also shrink without
+/// notice, so that all large datagrams are lost (a black hole). <see cref="OnBlackHole"/> then resets the size to 1200 bytes and delays the
+/// next search by <see cref="BlackHoleCooldown"/>.</para> <para>Probes are sent only along with other traffic, so this class needs no
+/// timer.</para>
 /// </remarks>
 internal sealed class MtuDiscovery
 {
@@ -59,7 +60,7 @@ internal sealed class MtuDiscovery
         return true;
     }
 
-    /// <summary>A probe was acknowledged.</summary>
+    /// <summary>Adopts the size of an acknowledged probe.</summary>
     public void OnAcknowledged(int size)
     {
         if (size != _probe)
@@ -68,7 +69,7 @@ internal sealed class MtuDiscovery
         Current = size;
     }
 
-    /// <summary>A probe was lost.</summary>
+    /// <summary>Counts a lost probe, and lowers the search's upper bound after <see cref="MaxProbes"/> losses.</summary>
     public void OnLost(int size)
     {
         if (size != _probe)

@@ -5,9 +5,10 @@ namespace Mosaik.Quic.Paths;
 
 /// <summary>The remote address of a path, and the local address and socket to send from.</summary>
 /// <remarks>
-/// Equality compares only the remote address. <see cref="IsSamePath"/> also compares the local side where it is known, which matters when a
-/// client migrates to a server's second address. IPv4-mapped addresses are normalized to IPv4; otherwise neither construction nor
-/// comparison allocates. The remote address may be a virtual address that only the socket understands.
+/// Equality compares only the remote address. <see cref="IsSamePath"/> also compares the local address and socket, if they are known. A
+/// server needs that comparison to detect that a client has migrated to another of the server's addresses. IPv4-mapped addresses are
+/// normalized to IPv4, which is the only operation that allocates. The remote address may be a virtual address that only the socket
+/// implementation can resolve.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PathAddress : IEquatable<PathAddress>
@@ -27,15 +28,18 @@ internal readonly record struct PathAddress : IEquatable<PathAddress>
     public IPAddress? Local { get; }
 
     /// <summary>
-    /// The id of a socket dedicated to one outgoing connection, or 0 for a shared socket. A dedicated socket accepts no connections,
-    /// because it closes with its own.
+    /// The id of a socket dedicated to one outgoing connection, or 0 for a shared socket. A dedicated socket accepts no incoming
+    /// connections, because it is closed together with the outgoing connection.
     /// </summary>
     public int DedicatedSocket { get; }
 
     /// <summary>The 1-based index of the endpoint's shared socket; 0 if unknown.</summary>
     public int SharedSocket { get; init; }
 
-    /// <summary>Whether at most the port differs. That usually means NAT rebinding, which keeps the route (RFC 9000 §9.4).</summary>
+    /// <summary>
+    /// Whether the paths are equal when the remote port is ignored. A port-only change usually indicates NAT rebinding, which does not
+    /// change the route (RFC 9000 §9.4).
+    /// </summary>
     public bool HasSameHost(in PathAddress other) => Remote.Address.Equals(other.Remote.Address) && HasSameLocal(other);
 
     /// <summary>Whether the remote addresses match, and also the local address and socket where both are known.</summary>

@@ -5,12 +5,14 @@ namespace Mosaik.Quic.Paths;
 
 /// <summary>Switches the current path: a server follows its client's new address (RFC 9000 §9.3), and a client migrates actively.</summary>
 /// <remarks>
-/// <para>On a server, <see cref="TryMigrate"/> immediately adopts the address of the newest non-probing packet, under the amplification
-/// limit, and starts validating it. The last validated path remains the fallback, even across further changes. It is restored if validation
-/// fails or a newer packet arrives from it. A port-only change keeps the RTT and congestion state (RFC 9000 §9.4). Changes beyond
-/// <see cref="MaxChangesPerSecond"/> are ignored.</para> <para>A client migrates only to a validated address (<see cref="PathTrial"/>),
-/// with new RTT and congestion state. It remembers the previous path, to accept late packets and to reuse that path's state on a return
-/// within <see cref="StateRetention"/>.</para> <para>After a path change, the caller passes the RTT and controller of <see cref="Current"/> to
+/// <para>On a server, <see cref="TryMigrate"/> immediately switches to the source address of the newest non-probing packet and starts
+/// validating that address. The anti-amplification limit applies until validation succeeds. The last validated path is kept as the
+/// fallback, even if the address changes again. The server returns to the fallback if validation fails or a newer packet arrives on the
+/// fallback path. If only the port changes, the RTT and congestion state are kept (RFC 9000 §9.4). Changes beyond
+/// <see cref="MaxChangesPerSecond"/> are ignored.</para> <para>A client migrates only to an address that <see cref="PathTrial"/> has
+/// validated, and starts with new RTT and congestion state. The client remembers the previous path so that it can accept delayed packets.
+/// If the client migrates back within <see cref="StateRetention"/>, it reuses the previous path's state.</para> <para>After a path change,
+/// the caller passes the RTT estimator and congestion controller of <see cref="Current"/> to
 /// <see cref="LossDetector.OnPathChanged"/>.</para>
 /// </remarks>
 internal sealed class PathMigration
@@ -21,8 +23,8 @@ internal sealed class PathMigration
     public static readonly TimeSpan StateRetention = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// For this long after a client migrates, packets on the previous path count as late. Afterwards they mean that the server has returned
-    /// to that path.
+    /// For this long after a client migrates, packets on the previous path are treated as delayed packets. After that, such packets
+    /// indicate that the server has returned to the previous path.
     /// </summary>
     public static readonly TimeSpan LatePacketWindow = TimeSpan.FromSeconds(3);
 
@@ -52,17 +54,21 @@ internal sealed class PathMigration
     /// <summary>The validated path to return to, while the current one is being validated.</summary>
     public PathState? Fallback => _fallback;
 
-    /// <summary>Whether the address belongs to an earlier path, so that its packets are late rather than from an unknown sender.</summary>
+    /// <summary>
+    /// Whether the address belongs to the fallback path or the previous path. Delayed packets can still arrive from such an address.
+    /// </summary>
     public bool IsPreviousAddress(in PathAddress address) => address == _fallback?.Address || address == _previous?.Address;
 
     /// <summary>Whether a client has migrated within the last <see cref="LatePacketWindow"/>.</summary>
     public bool HasJustMigrated(TimeSpan now) => now - _migratedAt < LatePacketWindow;
 
-    /// <summary>Migrates a client to a validated address whose challenge took <paramref name="roundTrip"/>.</summary>
+    /// <summary>
+    /// Migrates a client to a validated address. <paramref name="roundTrip"/> is the round-trip time measured during validation.
+    /// </summary>
     public void MigrateTo(TimeSpan now, in PathAddress to, TimeSpan roundTrip)
     {
         var old = Current;
-        // Use the time as the initial RTT but not as a sample, because the response may have been delayed (RFC 9002 §6.2.2).
+        // Use roundTrip as the initial RTT estimate but not as an RTT sample, because the response may have been delayed (RFC 9002 §6.2.2).
         Current = _previous is not null && to.IsSamePath(_previous.Address) && now - _migratedAt < StateRetention
             ? _previous
             : new PathState(to, validated: true, _random, new RttEstimator(roundTrip), _newController(PathState.MinDatagramSize));
@@ -101,7 +107,7 @@ internal sealed class PathMigration
     }
 
     /// <summary>
-    /// Takes a challenge for the validated fallback path. If an attacker caused the migration by forwarding packets, the real peer's
+    /// Returns a pending PATH_CHALLENGE for the fallback path. If an attacker caused the migration by forwarding packets, the real peer's
     /// response moves the connection back (RFC 9000 §9.3.3).
     /// </summary>
     public bool TryTakeFallbackChallenge(out PathAddress to, out ulong data)
@@ -127,8 +133,8 @@ internal sealed class PathMigration
     }
 
     /// <summary>
-    /// To be called at the current path's <see cref="PathState.NextTimeout"/>; true if the path fell back to the old
-    /// one.
+    /// Handles the current path's <see cref="PathState.NextTimeout"/>. Returns true if validation failed and the fallback path was
+    /// restored.
     /// </summary>
     public bool OnTimeout(TimeSpan now)
     {

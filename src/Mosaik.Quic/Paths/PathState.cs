@@ -5,12 +5,12 @@ namespace Mosaik.Quic.Paths;
 
 /// <summary>One network path: its address, validation state, amplification limit, RTT and congestion state.</summary>
 /// <remarks>
-/// <para>Until the address is validated, at most three times the received bytes may be sent to it (RFC 9000 §8). A Handshake packet or a
-/// token validates it (<see cref="OnPeerAddressValidated"/>), as does a response to a PATH_CHALLENGE. <see cref="BeginValidation"/> queues
-/// a challenge, and each probe timeout (at least 999 ms) queues another with new data. Validation fails after three timeouts.</para>
-/// <para>Call <see cref="OnDatagramReceived"/> for each accepted datagram. Check <see cref="SendAllowance"/> before sending, and call
-/// <see cref="OnDatagramSent"/> afterwards. The packet writer calls <see cref="TryTakeChallenge"/> and pads the datagram to 1200
-/// bytes.</para>
+/// <para>Until the address is validated, the bytes sent to it are limited to three times the bytes received from it (RFC 9000 §8). The
+/// address is validated by a Handshake packet or a token (<see cref="OnPeerAddressValidated"/>), or by a response to a PATH_CHALLENGE.
+/// <see cref="BeginValidation"/> queues the first challenge. After each probe timeout (at least 999 ms), another challenge with new data is
+/// queued. Validation fails after three timeouts.</para> <para>Call <see cref="OnDatagramReceived"/> for each accepted datagram. Check
+/// <see cref="SendAllowance"/> before sending, and call <see cref="OnDatagramSent"/> afterwards. The packet writer calls
+/// <see cref="TryTakeChallenge"/> and pads the datagram to 1200 bytes.</para>
 /// </remarks>
 internal sealed class PathState
 {
@@ -20,7 +20,7 @@ internal sealed class PathState
     /// <summary>The number of recent challenges for which a response is accepted.</summary>
     public const int MaxOutstandingChallenges = 3;
 
-    /// <summary>Every path carries datagrams of this size (RFC 9000 §14).</summary>
+    /// <summary>The datagram size that every path must support (RFC 9000 §14).</summary>
     public const int MinDatagramSize = CongestionController.SmallestDatagramSize;
 
     private readonly RandomSource _random;
@@ -34,7 +34,8 @@ internal sealed class PathState
     private long _sent;
 
     /// <summary>
-    /// A path with an address that is trusted (a client's view of the server) or still to be validated.
+    /// Creates a path. Set <paramref name="validated"/> if the address needs no validation, such as the server address that a client
+    /// connects to.
     /// </summary>
     public PathState(in PathAddress address, bool validated, RandomSource random, RttEstimator rtt, CongestionController congestion)
     {
@@ -55,7 +56,7 @@ internal sealed class PathState
 
     public int MaxDatagramSize => Congestion.MaxDatagramSize;
 
-    /// <summary>Whether the peer has proved that it receives at this address.</summary>
+    /// <summary>Whether the peer has proved that it can receive packets at this address.</summary>
     public bool IsValidated { get; private set; }
 
     /// <summary>Whether validation by challenge is in progress.</summary>
@@ -70,13 +71,13 @@ internal sealed class PathState
     /// <summary>Whether the allowance is less than a full datagram, which suspends the probe timer (RFC 9002 §6.2.2.1).</summary>
     public bool IsAmplificationLimited => SendAllowance < MaxDatagramSize;
 
-    /// <summary>Whether a PATH_CHALLENGE waits to be written.</summary>
+    /// <summary>Whether a PATH_CHALLENGE is waiting to be sent.</summary>
     public bool HasChallenge => _challengePending;
 
     /// <summary>When <see cref="OnTimeout"/> must be called, or null.</summary>
     public TimeSpan? NextTimeout => IsValidating ? (_nextChallenge < _validationEnds ? _nextChallenge : _validationEnds) : null;
 
-    /// <summary>Credits a whole datagram that contains at least one packet of this connection.</summary>
+    /// <summary>Increases the send allowance for a received datagram that contains at least one packet of this connection.</summary>
     public void OnDatagramReceived(int bytes) => _received += bytes;
 
     /// <summary>Charges a datagram against the allowance.</summary>
@@ -107,10 +108,10 @@ internal sealed class PathState
         IsValidating = true;
     }
 
-    /// <summary>Takes the data of a PATH_CHALLENGE to write.</summary>
+    /// <summary>Generates the data for the pending PATH_CHALLENGE. Returns false if no challenge is pending.</summary>
     /// <param name="isFullSize">
-    /// Whether the datagram has <see cref="MinDatagramSize"/> bytes and so also validates the MTU. The amplification limit may prevent
-    /// that.
+    /// Whether the datagram is padded to <see cref="MinDatagramSize"/> bytes, which also validates the path MTU. The amplification limit
+    /// may force a smaller datagram.
     /// </param>
     /// <param name="data">The challenge data.</param>
     public bool TryTakeChallenge(bool isFullSize, out ulong data)
@@ -125,8 +126,8 @@ internal sealed class PathState
     }
 
     /// <summary>
-    /// Handles a PATH_RESPONSE from any address (RFC 9000 §8.2.3). Returns true if it validates this path. A small challenge validates only
-    /// the address, so a full-size challenge follows (§8.2.1).
+    /// Handles a PATH_RESPONSE from any address (RFC 9000 §8.2.3). Returns true if the response validates this path's address. If the
+    /// challenge was sent in a small datagram, a full-size challenge is queued to validate the MTU (§8.2.1).
     /// </summary>
     public bool OnPathResponse(ulong data)
     {

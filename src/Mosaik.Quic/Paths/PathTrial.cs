@@ -2,12 +2,14 @@ using Mosaik.Quic.Recovery;
 
 namespace Mosaik.Quic.Paths;
 
-/// <summary>A client's validation of another server address, while data stays on the current path (RFC 9000 §8.2, §9.1).</summary>
+/// <summary>
+/// Validates a candidate server address on a client. Data continues to use the current path in the meantime (RFC 9000 §8.2, §9.1).
+/// </summary>
 /// <remarks>
-/// <para>Challenges are sent at times 0, T and 3T, and the attempt fails at 7T. T is the probe timeout, but at least its initial value of
-/// 999 ms. A response to any challenge validates both directions.</para> <para>If the address came from a received packet instead of the
-/// application, the amplification limit applies until it responds (RFC 9000 §8). A successful small challenge is followed by a full-size
-/// one.</para>
+/// <para>Challenges are sent at times 0, T and 3T, and the attempt fails at 7T. T is the probe timeout or 999 ms (the initial probe
+/// timeout), whichever is longer. A response to any challenge validates both directions.</para> <para>If the address was learned from a
+/// received packet instead of the application, the anti-amplification limit applies until the address responds (RFC 9000 §8). The limit can
+/// force a challenge into a datagram of less than 1200 bytes. When such a challenge succeeds, a full-size challenge follows.</para>
 /// </remarks>
 internal sealed class PathTrial(PathAddress address, bool isRequested)
 {
@@ -39,10 +41,10 @@ internal sealed class PathTrial(PathAddress address, bool isRequested)
         _next = start;
     }
 
-    /// <summary>A datagram came from the address.</summary>
+    /// <summary>Increases the send allowance for a datagram received from the candidate address.</summary>
     public void OnDatagramReceived(int bytes) => _allowance += (long)PathState.AmplificationFactor * bytes;
 
-    /// <summary>Takes the data of a PATH_CHALLENGE to write and the size of its datagram, if one is due.</summary>
+    /// <summary>If a PATH_CHALLENGE is due, generates its data and returns the datagram size to use.</summary>
     public bool TryTakeChallenge(TimeSpan now, RandomSource random, out ulong data, out int size)
     {
         (data, size) = (0, 0);

@@ -7,12 +7,13 @@ namespace Mosaik.Quic.Paths;
 
 /// <summary>The connection ids that the peer has issued, and their pending retirements (RFC 9000 §5.1.1–5.1.2).</summary>
 /// <remarks>
-/// <para>Ids are used in sequence number order; an id that arrives after a higher one was used is retired immediately. NEW_CONNECTION_ID
-/// first stores its id, then applies retire_prior_to, and only then checks the limits. More than <see cref="MaxActive"/> stored ids or
-/// <see cref="MaxRetirements"/> unacknowledged retirements cause CONNECTION_ID_LIMIT_ERROR (CVE-2024-22189).</para> <para>Each remote
-/// address uses a different id, so that observers cannot link the paths (RFC 9000 §9.5). <see cref="TryReserve"/> reserves an id for an
-/// address, and <see cref="TryMigrate"/> makes it current.</para> <para>Call <see cref="SetInitial"/> and <see cref="SetInitialResetToken"/>
-/// only during the handshake. <see cref="OnNewConnectionId"/> may change <see cref="Current"/>.</para>
+/// <para>Ids are used in sequence number order. An id is retired on arrival if an id with a higher sequence number has already been used.
+/// For a NEW_CONNECTION_ID frame, the id is stored first, then retire_prior_to is applied, and finally the limits are checked. Exceeding
+/// <see cref="MaxActive"/> stored ids or <see cref="MaxRetirements"/> unacknowledged retirements causes CONNECTION_ID_LIMIT_ERROR
+/// (CVE-2024-22189).</para> <para>Each remote address uses a different id, so that observers cannot link the paths (RFC 9000 §9.5).
+/// <see cref="TryReserve"/> reserves an id for an address, and <see cref="TryMigrate"/> makes that id the current id.</para> <para>Call
+/// <see cref="SetInitial"/> and <see cref="SetInitialResetToken"/> only during the handshake. <see cref="OnNewConnectionId"/> may change
+/// <see cref="Current"/>.</para>
 /// </remarks>
 internal sealed class RemoteConnectionIds
 {
@@ -22,7 +23,10 @@ internal sealed class RemoteConnectionIds
     /// <summary>The limit on queued or unacknowledged retirements.</summary>
     public const int MaxRetirements = 2 * MaxActive;
 
-    /// <summary>The limit on voluntary retirements, which leaves capacity for the peer to retire all ids at once.</summary>
+    /// <summary>
+    /// The limit on pending retirements that this side initiates. The remaining capacity lets the peer request the retirement of all ids at
+    /// once.
+    /// </summary>
     private const int MaxVoluntaryRetirements = MaxRetirements - MaxActive;
 
     // All ids except the current one, by ascending sequence number. One extra slot holds an id that exceeds the limit.
@@ -57,7 +61,7 @@ internal sealed class RemoteConnectionIds
     /// <summary>RETIRE_CONNECTION_ID frames that are queued or not acknowledged.</summary>
     public int RetirementCount => _retirementCount;
 
-    /// <summary>Whether RETIRE_CONNECTION_ID frames wait to be written.</summary>
+    /// <summary>Whether RETIRE_CONNECTION_ID frames are waiting to be sent.</summary>
     public bool HasPendingFrames => _pending > 0;
 
     /// <summary>Replaces the handshake's id with the source id of a Retry or of the peer's first packet.</summary>
@@ -68,15 +72,15 @@ internal sealed class RemoteConnectionIds
         _current = _current with { Id = id };
     }
 
-    /// <summary>The server's stateless_reset_token parameter: belongs to sequence number 0.</summary>
+    /// <summary>Stores the server's stateless_reset_token transport parameter, which applies to the id with sequence number 0.</summary>
     public void SetInitialResetToken(ReadOnlySpan<byte> token)
     {
         if (_current.Sequence == 0)
             _current = _current with { Token = new StatelessResetToken(token) };
     }
 
-    /// <summary>A NEW_CONNECTION_ID frame arrived.</summary>
-    /// <returns>The error that ends the connection, or null.</returns>
+    /// <summary>Handles a NEW_CONNECTION_ID frame.</summary>
+    /// <returns>The error with which to close the connection, or null.</returns>
     public QuicError? OnNewConnectionId(ulong sequence, ulong retirePriorTo, in ConnectionId id, ReadOnlySpan<byte> resetToken)
     {
         if (Current.IsEmpty && _path == 0)
@@ -121,8 +125,8 @@ internal sealed class RemoteConnectionIds
     }
 
     /// <summary>
-    /// Gets or reserves a distinct id for an address other than the current one. If none is free, returns false and retires an id so that
-    /// the peer issues another.
+    /// Gets or reserves a separate id for a non-current address. If all spare ids are reserved, returns false and retires one id, so that
+    /// the peer issues a replacement.
     /// </summary>
     public bool TryReserve(IPEndPoint address, out ConnectionId id)
     {
@@ -199,7 +203,7 @@ internal sealed class RemoteConnectionIds
         }
     }
 
-    /// <summary>A RETIRE_CONNECTION_ID frame was acknowledged.</summary>
+    /// <summary>Handles the acknowledgment of a RETIRE_CONNECTION_ID frame.</summary>
     public void OnAcknowledged(ulong sequence)
     {
         var index = IndexOfRetirement(sequence);
@@ -211,7 +215,7 @@ internal sealed class RemoteConnectionIds
         _retirementCount--;
     }
 
-    /// <summary>A RETIRE_CONNECTION_ID frame was lost and is sent again.</summary>
+    /// <summary>Schedules a lost RETIRE_CONNECTION_ID frame for retransmission.</summary>
     public void OnLost(ulong sequence)
     {
         var index = IndexOfRetirement(sequence);
@@ -221,7 +225,10 @@ internal sealed class RemoteConnectionIds
         _pending++;
     }
 
-    /// <summary>A sequence number must map to exactly one id and token (RFC 9000 §19.15). Number 0 may have no token.</summary>
+    /// <summary>
+    /// Whether two entries violate the rule that a sequence number maps to exactly one id and token (RFC 9000 §19.15). The token is
+    /// optional for sequence number 0.
+    /// </summary>
     private static bool Conflicts(in Entry known, in Entry added)
     {
         var sameNumber = known.Sequence == added.Sequence;
@@ -263,8 +270,8 @@ internal sealed class RemoteConnectionIds
     }
 
     /// <summary>
-    /// Applies retire_prior_to. The current id is kept until a replacement exists, because the peer may not yet know that we retired the
-    /// others voluntarily.
+    /// Retires the ids below retire_prior_to. The current id is kept until a replacement is available. A replacement can be missing if we
+    /// have already retired the newer ids and the peer has not learned of that yet.
     /// </summary>
     private void RetireOlder()
     {
@@ -279,7 +286,7 @@ internal sealed class RemoteConnectionIds
 
     private void Retire(ulong sequence)
     {
-        // The array has capacity for one frame's retirements beyond the limit; the caller reports the excess as an error.
+        // The array is larger than MaxRetirements, so one frame can exceed the limit. OnNewConnectionId then reports the error.
         if (IndexOfRetirement(sequence) >= 0 || _retirementCount == _retirements.Length)
             return;
         _retirements[_retirementCount++] = new Retirement(sequence, MustSend: true);

@@ -12,7 +12,10 @@ internal enum RetryTokenStatus
     /// <summary>The token validates the client's address.</summary>
     Valid,
 
-    /// <summary>The token was issued for another address. iroh clients send copies of a packet from all their addresses.</summary>
+    /// <summary>
+    /// The token was issued for another address. This is expected with iroh (Rust) clients, which send a copy of a packet from each of
+    /// their addresses.
+    /// </summary>
     OtherAddress,
 
     /// <summary>The token is missing or not in our format.</summary>
@@ -24,17 +27,18 @@ internal enum RetryTokenStatus
 
 /// <summary>The token of a Retry packet, which validates the client's address (RFC 9000 §8.1.2–8.1.4).</summary>
 /// <remarks>
-/// <para>Layout: expiry (8 bytes, big-endian ticks of the endpoint's monotonic clock) ‖ length-prefixed original destination id ‖ two tags.
-/// Each tag is the first 16 bytes of HMAC-SHA256(token key, preceding fields ‖ length-prefixed Retry source id); the second also covers the
-/// client's address and port.</para> <para>The server keeps no state. A token is valid for one address and one pair of ids, for 15 s, and
-/// not across restarts. To validate it, pass the destination id of the client's Initial as the Retry source id.</para>
+/// <para>A token consists of the expiration time (8 bytes, big-endian ticks of the endpoint's monotonic clock), the length-prefixed
+/// original destination id, and two MACs. Each MAC is the first 16 bytes of an HMAC-SHA256 over those two fields and the length-prefixed
+/// Retry source id. The second MAC also covers the client's address and port.</para> <para>The server stores nothing per token. A token is
+/// bound to the client's address and to both connection ids. It expires after 15 s or when the endpoint restarts. After a Retry, the client
+/// uses the Retry source id as its destination id, so pass the Initial packet's destination id to <see cref="Check"/>.</para>
 /// </remarks>
 internal static class RetryToken
 {
     /// <summary>How long a token is accepted.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(15);
 
-    /// <summary>Bytes of the longest token.</summary>
+    /// <summary>The maximum token length, in bytes.</summary>
     public const int MaxLength = HeaderLength + ConnectionId.MaxLength + (2 * MacLength);
 
     private const int HeaderLength = 8 + 1;

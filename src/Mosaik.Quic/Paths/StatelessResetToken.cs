@@ -27,7 +27,7 @@ internal readonly struct StatelessResetToken : IEquatable<StatelessResetToken>
         _value = MemoryMarshal.Read<UInt128>(bytes);
     }
 
-    /// <summary>The token of one of our connection ids. Allocates nothing.</summary>
+    /// <summary>Computes the token for a local connection id, without allocating.</summary>
     public static StatelessResetToken Create(ReadOnlySpan<byte> resetKey, in ConnectionId id)
     {
         Span<byte> idBytes = stackalloc byte[ConnectionId.MaxLength];
@@ -53,6 +53,6 @@ internal readonly struct StatelessResetToken : IEquatable<StatelessResetToken>
     /// <inheritdoc/>
     public override int GetHashCode() => _value.GetHashCode();
 
-    /// <summary>A token is a secret until it is used; it is never printed.</summary>
+    /// <summary>Returns a placeholder, because a token must stay secret until it is used.</summary>
     public override string ToString() => "stateless reset token";
 }

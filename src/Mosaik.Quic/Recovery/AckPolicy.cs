@@ -2,13 +2,13 @@ namespace Mosaik.Quic.Recovery;
 
 /// <summary>Decides when an ACK frame is due in one packet number space.</summary>
 /// <remarks>
-/// <para>An ACK is due after two or more ack-eliciting packets that together fill a datagram (RFC 9000 §13.2). It is due immediately for a
-/// packet that is out of order, is marked CE, follows an idle period, or is an Initial or Handshake packet. Otherwise it is due after
-/// <see cref="MaxAckDelay"/>. Only ack-eliciting packets count, which prevents ACK loops.</para> <para>As in TCP (RFC 5681 §4.2, cited by
-/// RFC 9000 §13.2.2), small packets are counted by bytes. Congestion windows are in bytes, and acknowledging every second small message
-/// would cost more than the messages.</para> <para>Call <see cref="OnPacketReceived"/> for each new packet, then <see cref="IsDue"/> once
-/// per batch so that the batch gets one ACK, and <see cref="OnAckSent"/> after writing the frame. Include <see cref="Deadline"/> in the
-/// connection's next timeout.</para>
+/// <para>An ACK is due after two or more ack-eliciting packets that total at least 1200 bytes (RFC 9000 §13.2). An ACK is due immediately
+/// for a packet that is out of order, is marked ECN-CE, follows an idle period, or is an Initial or Handshake packet. Otherwise the ACK is
+/// due after <see cref="MaxAckDelay"/>. Only ack-eliciting packets trigger an ACK, which prevents ACK loops.</para> <para>The byte
+/// threshold follows TCP (RFC 5681 §4.2, cited by RFC 9000 §13.2.2). Acknowledging every second small packet would cost more than the
+/// packets themselves, and is unnecessary because congestion windows are measured in bytes.</para> <para>Call
+/// <see cref="OnPacketReceived"/> for each new packet, then <see cref="IsDue"/> once per batch so that the batch gets one ACK, and
+/// <see cref="OnAckSent"/> after writing the frame. Include <see cref="Deadline"/> in the connection's next timeout.</para>
 /// </remarks>
 internal sealed class AckPolicy
 {
@@ -21,10 +21,13 @@ internal sealed class AckPolicy
     /// </summary>
     public const int AckElicitingBytes = 1200;
 
-    /// <summary>Our max_ack_delay, the protocol's default, hence not sent as a parameter.</summary>
+    /// <summary>The local max_ack_delay. It equals the protocol default, so the transport parameter is omitted.</summary>
     public static readonly TimeSpan MaxAckDelay = TimeSpan.FromMilliseconds(25);
 
-    /// <summary>After this much silence, no second packet is likely to follow, and delaying the ACK would only cost a timer wake-up.</summary>
+    /// <summary>
+    /// A packet that arrives after this much idle time is acknowledged immediately. A second packet is unlikely to follow, so delaying the
+    /// ACK would only add a timer wake-up.
+    /// </summary>
     public static readonly TimeSpan IdleAfter = TimeSpan.FromMilliseconds(200);
 
     private readonly bool _delaysAcks;
@@ -35,7 +38,7 @@ internal sealed class AckPolicy
     private TimeSpan _largestReceivedAt;
     private TimeSpan? _elicitedAt;
 
-    /// <summary>A policy for one space; only the application space delays its ACKs.</summary>
+    /// <summary>Creates the policy for a packet number space. ACKs are delayed only in the application space.</summary>
     public AckPolicy(PacketSpaceId space) => _delaysAcks = space == PacketSpaceId.Application;
 
     /// <summary>When the delayed ACK is due; null if none is pending.</summary>
@@ -44,7 +47,7 @@ internal sealed class AckPolicy
     /// <summary>Whether packets arrived that no ACK frame has reported yet.</summary>
     public bool HasUnreported { get; private set; }
 
-    /// <summary>Whether an ack-eliciting packet is unacknowledged, so that any outgoing packet should include an ACK.</summary>
+    /// <summary>Whether an ack-eliciting packet has not been acknowledged yet. If so, any outgoing packet should include an ACK frame.</summary>
     public bool IsPending => _unacknowledgedEliciting > 0;
 
     /// <summary>Records an authenticated packet that is not a duplicate.</summary>
@@ -74,11 +77,11 @@ internal sealed class AckPolicy
         IsPending && (_immediate || now >= Deadline
             || (_unacknowledgedEliciting >= AckElicitingThreshold && _unacknowledgedBytes >= AckElicitingBytes));
 
-    /// <summary>How long the largest received packet has waited: the ACK Delay field before scaling.</summary>
+    /// <summary>Returns the time since the highest-numbered packet arrived, which is the unscaled value of the ACK Delay field.</summary>
     public TimeSpan AckDelay(TimeSpan now) =>
         _largest is null || now < _largestReceivedAt ? TimeSpan.Zero : now - _largestReceivedAt;
 
-    /// <summary>An ACK frame with everything received so far was written.</summary>
+    /// <summary>Records that an ACK frame for all received packets was written.</summary>
     public void OnAckSent()
     {
         _unacknowledgedEliciting = 0;

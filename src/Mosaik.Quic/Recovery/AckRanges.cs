@@ -2,7 +2,7 @@ using Mosaik.Quic.Wire;
 
 namespace Mosaik.Quic.Recovery;
 
-/// <summary>The packet numbers received in one space, as ranges from which ACK frames are written.</summary>
+/// <summary>Stores the received packet numbers of one packet number space as ranges, for writing ACK frames.</summary>
 /// <remarks>
 /// <para>A fixed array holds up to <see cref="MaxRanges"/> disjoint, non-adjacent ranges, newest first as in ACK frames. Most packets
 /// arrive in order and extend the first range. A full array drops its oldest range, which at worst causes a retransmission. A separate
@@ -27,10 +27,10 @@ internal sealed class AckRanges
     /// <summary>The ranges, newest first; valid until the next change.</summary>
     public ReadOnlySpan<PacketNumberRange> NewestFirst => _ranges.AsSpan(0, _count);
 
-    /// <summary>Whether a packet with this number was received before or is too old to tell.</summary>
+    /// <summary>Whether a packet number was already received or is too old to be checked.</summary>
     public bool IsDuplicate(ulong packetNumber) => _window.IsDuplicate(packetNumber);
 
-    /// <summary>Records a received packet; false when it is a duplicate and must be dropped unread.</summary>
+    /// <summary>Records a received packet. Returns false for a duplicate, which the caller must discard.</summary>
     public bool TryAdd(ulong packetNumber)
     {
         if (!_window.TryAdd(packetNumber))

@@ -4,8 +4,8 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Recovery;
 
 /// <summary>
-/// A sliding bitmap of the newest <see cref="Size"/> packet numbers. Older numbers count as duplicates (RFC 9000 §12.3). It takes 128 bytes
-/// and tolerates reordering across several coalesced batches.
+/// Detects duplicate packets with a sliding bitmap of the newest <see cref="Size"/> packet numbers. Older numbers are treated as duplicates
+/// (RFC 9000 §12.3). The bitmap takes 128 bytes, and is large enough to tolerate the reordering of several batches of datagrams.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct DuplicateWindow
@@ -18,7 +18,7 @@ internal struct DuplicateWindow
     private Bits _bits;      // bit (n mod Size) says whether n was received, for n in (_next - Size, _next)
     private ulong _next;     // largest received + 1; 0 = none
 
-    /// <summary>Whether the number was received before, or is too old to know.</summary>
+    /// <summary>Whether the packet number was already received or is older than the window.</summary>
     public readonly bool IsDuplicate(ulong packetNumber)
     {
         if (packetNumber >= _next)

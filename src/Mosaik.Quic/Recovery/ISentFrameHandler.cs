@@ -1,13 +1,13 @@
 namespace Mosaik.Quic.Recovery;
 
 /// <summary>
-/// Is notified when sent frames are acknowledged or lost. The connection implements it and forwards each frame to the component that sent
-/// it.
+/// Receives notifications when sent frames are acknowledged or lost. The connection implements this interface and forwards each frame to
+/// the component that sent it.
 /// </summary>
 /// <remarks>
-/// Each frame is reported at most once. Frames retransmitted in a probe are reported as lost although the original may still arrive; all
-/// frames tolerate duplication. The span is valid only during the call. Implementations must not call back into the
-/// <see cref="LossDetector"/>.
+/// Each frame is reported at most once. To retransmit frames in a probe packet, the loss detector reports them as lost even though the
+/// original packet may still arrive. This is safe because receivers tolerate duplicate frames. The span is valid only during the call.
+/// Implementations must not call back into the <see cref="LossDetector"/>.
 /// </remarks>
 internal interface ISentFrameHandler
 {

@@ -12,8 +12,8 @@ internal sealed partial class LossDetector
     private ulong _ackBelow;                 // ranges must end below this number
     private bool _ackedAny;
     private bool _ackedEliciting;
-    private ulong _ackedMarked;              // packets that were sent with an ECN mark
-    private bool _ackedMarkOnPath;              // whether any of them was sent on the current path
+    private ulong _ackedMarked;              // acknowledged packets that were sent with an ECN mark
+    private bool _ackedMarkOnPath;              // whether any such packet was sent on the current path
     private long _ackedBytes;                // bytes that may grow the congestion window
     private TimeSpan? _ackLargestSentAt;     // when the largest acknowledged packet was sent, if it is newly acknowledged
     private TimeSpan? _ackNewestSentAt;      // send time of this path's newest acknowledged packet
@@ -87,7 +87,7 @@ internal sealed partial class LossDetector
             BreakRunsOfOtherSpaces(s.Id, newest);
 
         var reduced = DetectLost(now, s);
-        // Ignore the ECN counts of reordered ACKs, which may be smaller.
+        // Ignore the ECN counts in a reordered ACK frame, because they may be lower than the counts already processed.
         if (isNewest && s.MarkedPackets > 0)
             reduced |= OnEcnCounts(now, s, ecn ?? default);
         // Packets sent before a reduction must not grow the window (RFC 9002 §7.3.2).
@@ -163,8 +163,8 @@ internal sealed partial class LossDetector
         var lostLarge = false;
         var wasTesting = Congestion.Ecn.IsTesting;
 
-        // If a packet is lost, so are all older outstanding packets. It is therefore enough to test Sent.First, which is always
-        // outstanding, until it reaches the largest acknowledged number.
+        // Check packets from oldest to newest; Sent.First is always the oldest outstanding packet. Stop at the first packet that is not
+        // lost, because newer packets cannot be lost either.
         while (s.Sent.Count > 0 && s.Sent.First < largestAcknowledged)
         {
             var n = s.Sent.First;

@@ -36,7 +36,8 @@ internal sealed partial class LossDetector
             if (space is not null)
             {
                 Probe(space, ProbesPerTimeout);
-                // The handshake flight spans both spaces: one round trip repairs both (RFC 9002 §6.2.4).
+                // Handshake data is sent in both Initial and Handshake packets. Probe both spaces, to recover in one round trip (RFC 9002
+                // §6.2.4).
                 if (space.Id == PacketSpaceId.Initial && _spaces[(int)PacketSpaceId.Handshake].Sent.AckElicitingCount > 0)
                     Probe(_spaces[(int)PacketSpaceId.Handshake], 1);
             }
@@ -82,7 +83,8 @@ internal sealed partial class LossDetector
 
     private void Retransmit(PacketSpace s, int packets)
     {
-        // Remove the frames from the old packets, so that each is reported only once and the next timeout requeues later packets.
+        // Remove the requeued frames from their packets. Each frame is then reported only once, and the next timeout moves on to later
+        // packets.
         for (var n = s.Sent.First; n < s.Sent.End && packets > 0; n++)
         {
             if (!s.Sent.IsOutstanding(n))
@@ -120,7 +122,7 @@ internal sealed partial class LossDetector
             var period = Rtt.ProbeTimeoutBase;
             if (s.Id == PacketSpaceId.Application)
             {
-                // 1-RTT packets may be undecryptable for the peer until the handshake is confirmed (RFC 9002 §6.2.1).
+                // The peer may be unable to decrypt 1-RTT packets until the handshake is confirmed (RFC 9002 §6.2.1).
                 if (!IsHandshakeConfirmed)
                     break;
                 period += PeerMaxAckDelay;

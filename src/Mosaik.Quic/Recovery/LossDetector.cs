@@ -7,26 +7,27 @@ namespace Mosaik.Quic.Recovery;
 /// additional path has its own detector and uses only the application space.
 /// </summary>
 /// <remarks>
-/// <para>A packet is lost once a later packet is acknowledged and it is either three numbers behind or older than 9/8 of the RTT. If
-/// nothing is acknowledged for a probe timeout (smoothed RTT + 4 deviations + the peer's max_ack_delay, doubled each time), two probes
-/// retransmit the oldest unacknowledged frames. A client keeps this timer running until the server has validated its address, because the
-/// amplification limit may block the server. Results go to the <see cref="CongestionController"/> and the
-/// <see cref="ISentFrameHandler"/>.</para> <para>Acknowledging an unsent number is a PROTOCOL_VIOLATION. The ACK delay is scaled by the
-/// peer's exponent, ignored outside the application space, and capped at max_ack_delay once the handshake is confirmed. An ACK does not
-/// reset the backoff while the server may still be validating our address; discarding a space does.</para> <para>Call
-/// <see cref="OnPacketSent"/> for each packet. For each ACK frame, call <see cref="BeginAck"/>, <see cref="AckRange"/> per range, then
-/// <see cref="EndAck"/>; any error closes the connection. Call <see cref="OnTimeout"/> at <see cref="NextTimeout"/>.</para> <para>Adaptive
-/// reordering thresholds are not implemented.</para>
+/// <para>A packet is declared lost if a later packet has been acknowledged and one of two thresholds is reached: the packet numbers differ
+/// by at least three, or the packet was sent at least 9/8 RTT ago. If nothing is acknowledged within the probe timeout, two probe packets
+/// retransmit the oldest unacknowledged frames. The probe timeout is smoothed RTT + 4 × RTT variation + the peer's max_ack_delay, and
+/// doubles each time it expires. A client keeps the probe timer running until the server has validated the client's address, because the
+/// anti-amplification limit may be blocking the server. ACKs and losses are reported to the <see cref="CongestionController"/> and the
+/// <see cref="ISentFrameHandler"/>.</para> <para>An ACK for a packet number that was never sent is a PROTOCOL_VIOLATION. The ACK delay is
+/// scaled by the peer's exponent, ignored outside the application space, and capped at max_ack_delay once the handshake is confirmed. An
+/// ACK resets the probe backoff only after the peer has validated our address. Discarding a packet number space always resets the
+/// backoff.</para> <para>Call <see cref="OnPacketSent"/> for each packet. For each ACK frame, call <see cref="BeginAck"/>,
+/// <see cref="AckRange"/> per range, then <see cref="EndAck"/>, and close the connection on any error. Call <see cref="OnTimeout"/> at
+/// <see cref="NextTimeout"/>.</para> <para>Adaptive reordering thresholds are not implemented.</para>
 /// </remarks>
 internal sealed partial class LossDetector
 {
-    /// <summary>A packet is lost when one this many numbers later is acknowledged (RFC 9002 §6.1.1).</summary>
+    /// <summary>The reordering threshold: packet n is declared lost once packet n + 3 or higher is acknowledged (RFC 9002 §6.1.1).</summary>
     public const ulong PacketThreshold = 3;
 
-    /// <summary>Persistent congestion: everything lost for this many probe timeouts (RFC 9002 §7.6.1).</summary>
+    /// <summary>Congestion is persistent if all packets are lost for this many probe timeouts (RFC 9002 §7.6.1).</summary>
     public const int PersistentCongestionThreshold = 3;
 
-    /// <summary>Packets a probe timeout sends (RFC 9002 §6.2.4).</summary>
+    /// <summary>The number of probe packets sent when the probe timer expires (RFC 9002 §6.2.4).</summary>
     public const int ProbesPerTimeout = 2;
 
     /// <summary>Caps the backoff at 2^20 times the base timeout, to avoid overflow.</summary>
@@ -78,7 +79,9 @@ internal sealed partial class LossDetector
     /// <summary>The congestion controller of the path in use.</summary>
     public CongestionController Congestion { get; private set; }
 
-    /// <summary>When <see cref="OnTimeout"/> must be called, or null. Computed lazily, so only once per batch of packets.</summary>
+    /// <summary>
+    /// When <see cref="OnTimeout"/> must be called, or null. Computed on demand, to avoid recomputing it for each packet in a batch.
+    /// </summary>
     public TimeSpan? NextTimeout
     {
         get
@@ -92,7 +95,10 @@ internal sealed partial class LossDetector
         }
     }
 
-    /// <summary>The number of round trips that lost datagrams above 1200 bytes since such a datagram was last acknowledged.</summary>
+    /// <summary>
+    /// The number of round trips in which datagrams larger than 1200 bytes were lost. Reset when such a datagram is acknowledged. Used to
+    /// detect a reduced path MTU.
+    /// </summary>
     public int LargeLossRounds { get; private set; }
 
     /// <summary>The number of consecutive probe timeouts.</summary>
@@ -104,15 +110,18 @@ internal sealed partial class LossDetector
     /// <summary>Whether the packets that are sent now are marked as ECN-capable.</summary>
     public bool IsMarking { get; set; }
 
-    /// <summary>Whether Handshake keys are available, which selects the space of a client's anti-deadlock probe.</summary>
+    /// <summary>
+    /// Whether Handshake keys are available. If so, a client sends its anti-deadlock probe as a Handshake packet instead of an Initial
+    /// packet.
+    /// </summary>
     public bool HasHandshakeKeys { get; set; }
 
     /// <summary>The peer's max_ack_delay.</summary>
     public TimeSpan PeerMaxAckDelay { get; private set; } = DefaultMaxAckDelay;
 
     /// <summary>
-    /// The probe timeout of the application space without back-off: the unit of idle and closing periods (RFC 9000
-    /// §10).
+    /// The probe timeout of the application space, without backoff. The closing period and the minimum idle timeout are multiples of this
+    /// value (RFC 9000 §10).
     /// </summary>
     public TimeSpan ProbeTimeout => Rtt.ProbeTimeoutBase + PeerMaxAckDelay;
 
@@ -234,8 +243,8 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>
-    /// Switches to another path's RTT estimator and congestion controller, which packets sent on the old path do not affect (RFC 9000
-    /// §9.4). Does nothing if the controller is unchanged.
+    /// Switches to another path's RTT estimator and congestion controller. Packets sent on the old path do not affect the new path's state
+    /// (RFC 9000 §9.4). Does nothing if the controller is unchanged.
     /// </summary>
     public void OnPathChanged(TimeSpan now, RttEstimator rtt, CongestionController congestion)
     {
@@ -253,7 +262,7 @@ internal sealed partial class LossDetector
     }
 
     /// <summary>
-    /// Resets the backoff that built up while the old address was unreachable, so that its packets are retransmitted promptly.
+    /// Resets the probe backoff that built up while the old address was unreachable, so that lost data is retransmitted promptly.
     /// </summary>
     public void OnPathValidated(TimeSpan now)
     {
@@ -270,7 +279,10 @@ internal sealed partial class LossDetector
         }
     }
 
-    /// <summary>Updates the controller of the packet's own path, because the peer may return to that path.</summary>
+    /// <summary>
+    /// Subtracts a packet from the bytes in flight on the path that it was sent on. Previous paths are updated too, because the connection
+    /// may migrate back.
+    /// </summary>
     private static void RemoveFromFlight(in SentPacket packet)
     {
         if (packet.InFlight)

@@ -2,8 +2,8 @@ namespace Mosaik.Quic.Recovery;
 
 /// <summary>A run of consecutive lost packets in one space, used to detect persistent congestion (RFC 9002 §7.6.2).</summary>
 /// <remarks>
-/// An acknowledged packet between two lost packets ends the run. So does an ACK in another space for any packet sent since the run began,
-/// which makes detection slightly more conservative than the RFC.
+/// The run ends when a packet that was sent between two lost packets is acknowledged. The run also ends when any packet sent since the
+/// start of the run is acknowledged in another packet number space. This second rule is slightly more conservative than the RFC.
 /// </remarks>
 internal struct LossRun
 {
@@ -32,7 +32,9 @@ internal struct LossRun
     /// <summary>Ends the run because a later packet in this space was acknowledged.</summary>
     public void Break() => _active = false;
 
-    /// <summary>Ends the run if a packet acknowledged in another space was sent at or after the run's start.</summary>
+    /// <summary>
+    /// Handles an acknowledged packet from another space: ends the run if that packet was sent at or after <see cref="Start"/>.
+    /// </summary>
     public void BreakIfStartedBy(TimeSpan timeSent)
     {
         if (_active && timeSent >= Start)

@@ -2,8 +2,8 @@ namespace Mosaik.Quic.Recovery;
 
 /// <summary>Skips packet numbers to detect optimistic ACK attacks (RFC 9000 §21.4).</summary>
 /// <remarks>
-/// One uniformly random number (possibly 0) is skipped in each of the intervals [0, 64), [64, 128), [128, 256), and so on. The skipped
-/// numbers, at most 57 per connection, are kept in ascending order, so an ACK range is checked against only the newest few.
+/// One uniformly random packet number is skipped in each of the intervals [0, 64), [64, 128), [128, 256), and so on, so at most 57 numbers
+/// are skipped. The skipped numbers are stored in ascending order, so checking an ACK range usually needs only the last few entries.
 /// </remarks>
 internal sealed class PacketNumberSkipper
 {

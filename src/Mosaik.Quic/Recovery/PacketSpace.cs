@@ -37,13 +37,13 @@ internal sealed class PacketSpace
     /// <summary>Packet numbers received.</summary>
     public AckRanges Received { get; } = new();
 
-    /// <summary>When to acknowledge.</summary>
+    /// <summary>Decides when to send an ACK frame.</summary>
     public AckPolicy Acks { get; }
 
     /// <summary>The largest number that the peer has acknowledged, which is the base for packet number encoding.</summary>
     public ulong? LargestAcknowledged { get; internal set; }
 
-    /// <summary>The newest counters of the peer's ACK_ECN frames.</summary>
+    /// <summary>The latest ECN counts that the peer reported.</summary>
     public EcnCounts Ecn { get; internal set; }
 
     /// <summary>The ECN counts of received packets, reported in our ACK frames.</summary>
@@ -64,12 +64,12 @@ internal sealed class PacketSpace
     /// <summary>When the newest ack-eliciting packet was sent.</summary>
     internal TimeSpan TimeOfLastAckElicitingPacket { get; set; }
 
-    /// <summary>Lost packets without an acknowledged one between them, for persistent congestion.</summary>
+    /// <summary>The current run of consecutive lost packets, used to detect persistent congestion.</summary>
     internal LossRun LossRun;
 
     /// <summary>
-    /// Whether to add a PING to an ACK-only packet. Otherwise the peer never acknowledges our ACKs, and their ranges could never be removed
-    /// (RFC 9000 §13.2.4).
+    /// Whether to add a PING to an ACK-only packet. Without the PING, the peer would never acknowledge our ACK frames, and old ranges could
+    /// never be removed from <see cref="Received"/> (RFC 9000 §13.2.4).
     /// </summary>
     public bool ShouldElicitAck => _ackOnlyInARow >= AckOnlyPacketsBeforePing;
 

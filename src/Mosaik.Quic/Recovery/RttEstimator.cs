@@ -1,10 +1,10 @@
 namespace Mosaik.Quic.Recovery;
 
-/// <summary>Round-trip time of one path (RFC 9002 §5).</summary>
+/// <summary>Estimates the round-trip time (RTT) of one path (RFC 9002 §5).</summary>
 /// <remarks>
-/// Tracks the exponentially weighted mean (1/8) and mean deviation (1/4). The peer's ACK delay is subtracted from a sample unless the
-/// result would be below the minimum RTT. The initial estimate is 333 ms ± 166.5 ms. The caller passes a zero delay for Initial and
-/// Handshake packets, and caps it at max_ack_delay once the handshake is confirmed.
+/// Tracks exponentially weighted averages of the RTT (weight 1/8) and its deviation (weight 1/4). The peer's ACK delay is subtracted from a
+/// sample unless the result would be below the minimum RTT. The initial estimate is 333 ms ± 166.5 ms. The caller must pass an ACK delay of
+/// zero for Initial and Handshake packets, and must cap the delay at max_ack_delay once the handshake is confirmed.
 /// </remarks>
 internal sealed class RttEstimator
 {
@@ -14,7 +14,7 @@ internal sealed class RttEstimator
     /// <summary>The assumed precision of timers (RFC 9002 §6.1.2).</summary>
     public static readonly TimeSpan Granularity = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>An estimate without samples.</summary>
+    /// <summary>Creates an estimator with no samples.</summary>
     /// <param name="initial">The round-trip time assumed until the first sample; <see cref="Initial"/> if not
     /// given.</param>
     public RttEstimator(TimeSpan? initial = null)
@@ -29,7 +29,9 @@ internal sealed class RttEstimator
     /// <summary>The last sample, or zero.</summary>
     public TimeSpan Latest { get; private set; }
 
-    /// <summary>The smallest sample since the path began or persistent congestion ended, or zero.</summary>
+    /// <summary>
+    /// The smallest sample since the path was created or <see cref="RestartMinimum"/> was called. Zero before the first sample.
+    /// </summary>
     public TimeSpan Min { get; private set; }
 
     /// <summary>The smoothed round-trip time.</summary>
@@ -38,13 +40,11 @@ internal sealed class RttEstimator
     /// <summary>The mean deviation.</summary>
     public TimeSpan Variation { get; private set; }
 
-    /// <summary>
-    /// smoothed + max(4 × deviation, granularity): the probe timeout without the peer's delay and without back-off.
-    /// </summary>
+    /// <summary>The probe timeout, excluding the peer's max_ack_delay and backoff: smoothed RTT + max(4 × deviation, granularity).</summary>
     public TimeSpan ProbeTimeoutBase => Smoothed + Max(TimeSpan.FromTicks(Variation.Ticks * 4), Granularity);
 
     /// <summary>
-    /// 9/8 × max(smoothed, latest), at least the granularity: how late a packet may be before it counts as lost.
+    /// The time threshold for declaring a packet lost: 9/8 × max(smoothed RTT, latest RTT), but at least the timer granularity.
     /// </summary>
     public TimeSpan LossDelay
     {

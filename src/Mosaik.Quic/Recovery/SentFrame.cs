@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Recovery;
 /// The kinds of sent frames. RFC 9000 §13.3 defines how the loss of each is handled.
 /// </summary>
 /// <remarks>
-/// The fields of <see cref="SentFrame"/> mean, by kind (fields not named are zero):
+/// The fields of <see cref="SentFrame"/> depend on the kind. Fields that are not listed are zero.
 /// <list type="table">
 /// <item><term><see cref="Ack"/></term><description>Id = path, Offset = largest packet number acknowledged by the
 /// frame.</description></item>
@@ -32,7 +32,7 @@ namespace Mosaik.Quic.Recovery;
 /// <item><term><see cref="AddAddress"/>, <see cref="RemoveAddress"/>, <see cref="ReachOut"/></term><description>Id = the
 /// sequence number of the address.</description></item>
 /// <item><term><see cref="HandshakeDone"/>, <see cref="NewToken"/>, <see cref="Datagram"/>,
-/// <see cref="Ping"/></term><description>nothing.</description></item>
+/// <see cref="Ping"/></term><description>No fields.</description></item>
 /// </list>
 /// PADDING and CONNECTION_CLOSE are never recorded.
 /// </remarks>

@@ -13,7 +13,7 @@ namespace Mosaik.Quic.Recovery;
 /// </remarks>
 internal struct SentFrameList
 {
-    /// <summary>Frames kept without a rented array; ACK, one window update and two streams fit.</summary>
+    /// <summary>The number of frames stored without renting an array: enough for an ACK, a window update and two STREAM frames.</summary>
     public const int InlineCapacity = 4;
 
     private InlineFrames _inline;

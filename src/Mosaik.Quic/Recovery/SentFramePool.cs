@@ -3,9 +3,9 @@ using System.Buffers;
 namespace Mosaik.Quic.Recovery;
 
 /// <summary>
-/// Pools the overflow arrays of <see cref="SentFrameList"/>. With small messages, every packet in flight needs one, far more than the
-/// shared pool retains. Arrays of the common size therefore use a bounded per-thread stack, and only the rare longer arrays use the shared
-/// pool.
+/// Pools the overflow arrays of <see cref="SentFrameList"/>. When messages are small, every packet in flight needs an array, and
+/// ArrayPool.Shared retains far too few. Arrays of the common size are therefore kept in a bounded per-thread stack. Only the rare longer
+/// arrays come from ArrayPool.Shared.
 /// </summary>
 internal static class SentFramePool
 {

@@ -5,12 +5,14 @@ namespace Mosaik.Quic.Recovery;
 
 /// <summary>The sent packets of one space that are neither acknowledged nor lost.</summary>
 /// <remarks>
-/// <para>A ring buffer indexed by packet number spans from the oldest outstanding packet (<see cref="First"/>) to <see cref="End"/>.
-/// Packets resolved (acknowledged or lost) out of order remain as tombstones until all earlier packets are resolved. Loss detection keeps
-/// tombstones few, so an ACK range costs time proportional to the newly acknowledged packets. The ring doubles when full, and
-/// <see cref="Trim"/> releases it.</para> <para>If the oldest packet of a full ring is ACK-only, it is dropped instead, because the peer
-/// need never acknowledge it. The caller must limit ACK-only packets that accumulate behind an ack-eliciting packet
-/// (<see cref="AckOnlyCount"/>).</para> <para>After <see cref="Add"/>, call <see cref="Resolve"/> at most once per packet.</para>
+/// <para>Packets are stored in a ring buffer that is indexed by packet number, from the oldest outstanding packet (<see cref="First"/>) to
+/// <see cref="End"/>. A packet is <em>resolved</em> when it is acknowledged or declared lost. A packet that is resolved out of order
+/// remains as a tombstone until all earlier packets are resolved. Loss detection soon resolves those earlier packets, so there are few
+/// tombstones, and the cost of an ACK range is proportional to the number of newly acknowledged packets. The ring doubles when full, and
+/// <see cref="Trim"/> releases its memory.</para> <para>If the ring is full and its oldest packet is ACK-only, that packet is evicted
+/// instead of growing the ring, because the peer might never acknowledge it. ACK-only packets can still accumulate behind an ack-eliciting
+/// packet, so the caller must limit <see cref="AckOnlyCount"/>.</para> <para>After <see cref="Add"/>, call <see cref="Resolve"/> at most
+/// once per packet.</para>
 /// </remarks>
 internal sealed class SentPackets
 {
@@ -36,8 +38,8 @@ internal sealed class SentPackets
     public int AckOnlyCount => Count - AckElicitingCount;
 
     /// <summary>
-    /// Whether the last <see cref="Resolve"/> moved <see cref="First"/> across packets acknowledged out of order: a run
-    /// of lost packets ends there (RFC 9002 §7.6.2).
+    /// Whether the last <see cref="Resolve"/> call advanced <see cref="First"/> past an already acknowledged packet. Such a packet ends a
+    /// run of consecutive losses in persistent congestion detection (RFC 9002 §7.6.2).
     /// </summary>
     public bool PassedAcknowledged { get; private set; }
 

@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Recovery;
 /// </remarks>
 internal sealed class SpuriousLosses
 {
-    /// <summary>A reduction with more losses than this is never undone.</summary>
+    /// <summary>The maximum number of lost packets tracked per reduction. If more packets are lost, the reduction cannot be undone.</summary>
     public const int Capacity = 32;
 
     private readonly ulong[] _lost = new ulong[2 * Capacity];   // the current reduction's packets, then the batch being added
@@ -26,7 +26,8 @@ internal sealed class SpuriousLosses
     }
 
     /// <summary>
-    /// Assigns the added packets to a new reduction if <paramref name="isReduction"/> is true, and otherwise to the previous one.
+    /// Completes a batch of lost packets. If the batch caused a new window reduction (<paramref name="isReduction"/>), it replaces the
+    /// tracked packets. Otherwise it is added to them.
     /// </summary>
     public void EndBatch(bool isReduction)
     {

@@ -7,9 +7,9 @@ namespace Mosaik.Quic.Streams;
 /// loop, so it needs no locks.
 /// </summary>
 /// <remarks>
-/// The shared array pool retains only a few dozen arrays per size, so a hundred busy streams would allocate for every packet. This pool
-/// retains up to <see cref="MaxRetainedBytes"/> and leaves the rest to the GC. Tests use <see cref="Outstanding"/> to detect leaks and double
-/// returns.
+/// ArrayPool.Shared retains only a few dozen arrays per size, so with a hundred busy streams it would allocate for every packet. This pool
+/// retains up to <see cref="MaxRetainedBytes"/> and leaves the rest to the GC. Tests use <see cref="Outstanding"/> to detect leaks and
+/// double returns.
 /// </remarks>
 internal sealed class BlockPool
 {
@@ -35,7 +35,7 @@ internal sealed class BlockPool
     /// <summary>Whether to overwrite returned arrays, so that simulations detect use after return.</summary>
     public bool Poison { get; init; }
 
-    /// <summary>An array of the smallest size that holds <paramref name="length"/> (at most 32 KiB) bytes.</summary>
+    /// <summary>Rents an array of at least <paramref name="length"/> bytes. The length must not exceed 32 KiB.</summary>
     public byte[] Rent(int length)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(length, MaxBlockSize);

@@ -7,9 +7,10 @@ namespace Mosaik.Quic.Streams;
 /// unread, in-order data.
 /// </summary>
 /// <remarks>
-/// Blocks never move: appending costs one copy, and a block returns to the pool once <see cref="Start"/> has passed it. Block sizes grow
-/// with the queue (1 to 32 KiB), so a small stream uses little memory and a bulk stream rents once per 27 packets. All blocks except the
-/// last are full, and an empty queue holds none. The ring of blocks never shrinks, so a warm pool means no allocations.
+/// Appended bytes are copied once and never moved. A block is returned to the pool when all its bytes have been dropped. Block sizes grow
+/// with the queue (1 to 32 KiB), so a small stream uses little memory and a bulk transfer rents only one block per 27 packets. All blocks
+/// except the last are full, and an empty queue holds no blocks. The ring buffer that references the blocks never shrinks, so the queue
+/// does not allocate in steady state.
 /// </remarks>
 internal sealed class ByteQueue(BlockPool pool)
 {
@@ -46,7 +47,7 @@ internal sealed class ByteQueue(BlockPool pool)
         }
     }
 
-    /// <summary>Copies bytes to the end.</summary>
+    /// <summary>Appends a copy of the data.</summary>
     public void Append(ReadOnlySpan<byte> data)
     {
         End += (ulong)data.Length;
@@ -76,7 +77,7 @@ internal sealed class ByteQueue(BlockPool pool)
         }
     }
 
-    /// <summary>Copies bytes from the front, drops them, and returns how many.</summary>
+    /// <summary>Moves bytes from the front of the queue to <paramref name="destination"/> and returns their count.</summary>
     public int Read(Span<byte> destination)
     {
         var length = Math.Min(Length, destination.Length);

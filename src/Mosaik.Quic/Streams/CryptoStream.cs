@@ -22,10 +22,13 @@ internal sealed class CryptoStream : IDisposable
         _receive = new Reassembler(pool);
     }
 
-    /// <summary>The next in-order bytes (not necessarily all of them); empty when there are none.</summary>
+    /// <summary>The next contiguous block of in-order bytes, or an empty span. More blocks may follow after <see cref="Advance"/>.</summary>
     public ReadOnlySpan<byte> Readable => _receive.First;
 
-    /// <summary>Whether any received bytes are unread, including out-of-order bytes. The level must not change while this is true.</summary>
+    /// <summary>
+    /// Whether any received bytes are unread, including out-of-order bytes. TLS must not advance to the next encryption level while this is
+    /// true.
+    /// </summary>
     public bool HasUnread => _receive.Readable > 0 || _receive.Ranges > 0;
 
     /// <summary>True when there are bytes to send or to send again.</summary>
@@ -53,7 +56,7 @@ internal sealed class CryptoStream : IDisposable
     /// <summary>Marks bytes of <see cref="Readable"/> as read.</summary>
     public void Advance(int count) => _receive.Advance(count);
 
-    /// <summary>Writes CRYPTO frames as long as they fit; records them.</summary>
+    /// <summary>Writes as many CRYPTO frames as fit, and records them in <paramref name="sent"/>.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList sent)
     {
         while (_send.TryGetNext(VarInt.MaxValue, out var range))
@@ -68,10 +71,9 @@ internal sealed class CryptoStream : IDisposable
         }
     }
 
-    /// <summary>A CRYPTO frame was acknowledged.</summary>
     public void OnAcknowledged(in SentFrame frame) => _send.OnAcknowledged(frame.Offset, frame.Length);
 
-    /// <summary>A CRYPTO frame was lost, or is to be sent again by a probe.</summary>
+    /// <summary>Queues a CRYPTO frame's data for retransmission, after a loss or for a probe packet.</summary>
     public void OnLost(in SentFrame frame) => _send.OnLost(frame.Offset, frame.Length);
 
     /// <summary>Returns all buffers to the pool when the level's keys are discarded.</summary>

@@ -19,7 +19,7 @@ internal struct SendCredit
 
     public readonly ulong Available => Limit - Used;
 
-    /// <summary>Raises the limit; false when it is not higher than before (frames may arrive late).</summary>
+    /// <summary>Raises the limit. Returns false if the new limit is not higher, which happens when frames are reordered.</summary>
     public bool TryRaise(ulong limit)
     {
         if (limit <= Limit)
@@ -30,7 +30,10 @@ internal struct SendCredit
 
     public void Use(int count) => Used += (ulong)count;
 
-    /// <summary>True once for each limit at which sending is blocked: a *_BLOCKED frame is due.</summary>
+    /// <summary>
+    /// Returns true if sending is blocked and a DATA_BLOCKED or STREAM_DATA_BLOCKED frame should be sent. Returns true only once per limit
+    /// value.
+    /// </summary>
     public bool TryReportBlocked()
     {
         if (Available > 0 || (_reported && _reportedBlocked == Limit))
@@ -46,8 +49,9 @@ internal struct SendCredit
 internal readonly record struct PathClock(TimeSpan Now, TimeSpan RoundTrip);
 
 /// <summary>
-/// Receive-side flow control for a connection or a stream. The window slides as the application reads. A new limit is announced after each
-/// eighth of the window, so seven eighths can stay in flight and small reads do not each cause a frame.
+/// Receive-side flow control for a connection or a stream. The window slides as the application reads. A new limit is announced each time
+/// the application has read one eighth of the window. This keeps seven eighths of the window available without sending a frame for every
+/// small read.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal struct ReceiveCredit
@@ -55,7 +59,8 @@ internal struct ReceiveCredit
     private const ulong UpdateFraction = 8;
 
     /// <summary>
-    /// The window should cover this many round trips: one for the path and one for queuing, doubled for head-of-line blocking after a loss.
+    /// The number of round trips of data that the window should hold. Propagation and queuing delay need one round trip each, and the sum
+    /// is doubled to allow for head-of-line blocking after a loss.
     /// </summary>
     private const double RoundTripsPerWindow = 4;
 
@@ -74,7 +79,7 @@ internal struct ReceiveCredit
     /// <summary>The limit last announced to the peer.</summary>
     public ulong Limit { get; private set; }
 
-    /// <summary>The highest offset received (or the sum of those of all streams).</summary>
+    /// <summary>The highest offset received. For a connection, the sum of the highest offsets of all streams.</summary>
     public ulong Received { get; private set; }
 
     /// <summary>The bytes that were read by the application or discarded.</summary>

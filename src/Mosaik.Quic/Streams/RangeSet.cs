@@ -22,10 +22,10 @@ internal sealed class RangeSet
     /// <summary>The number of ranges.</summary>
     public int Count { get; private set; }
 
-    /// <summary>The range at a position, ascending.</summary>
+    /// <summary>Gets a range by index. Ranges are sorted by offset.</summary>
     public ByteRange this[int index] => _ranges[_head + index];
 
-    /// <summary>Adds the offsets from start up to end.</summary>
+    /// <summary>Adds the range [start, end).</summary>
     public void Add(ulong start, ulong end)
     {
         if (start >= end)
@@ -41,7 +41,7 @@ internal sealed class RangeSet
         Replace(first, last - first, new ByteRange(start, end));
     }
 
-    /// <summary>Removes the offsets from start up to end.</summary>
+    /// <summary>Removes the range [start, end).</summary>
     public void Remove(ulong start, ulong end)
     {
         if (start >= end || Count == 0)

@@ -6,11 +6,11 @@ namespace Mosaik.Quic.Streams;
 /// <remarks>
 /// <para>In-order bytes are copied once, to the queue that the application reads. Out-of-order bytes are stored as sorted, disjoint
 /// <em>fragments</em>. Each fragment has a pooled array that doubles as it grows, which keeps memory within twice the payload. When a gap
-/// is filled, the following fragments move to the queue. Duplicate bytes are ignored even if they differ, so data never changes during a
-/// read.</para> <para>Adjacent fragments form one range, and more than <see cref="MaxRanges"/> ranges (more for large windows) is an error.
-/// Adjacent fragments are merged when they outnumber the ranges by <see cref="MergeThreshold"/>, or when their memory exceeds twice the
-/// payload plus a small constant. Contiguous data in tiny frames is therefore never an error, costs at most one copy per 512 fragments, and
-/// uses bounded memory.</para>
+/// is filled, the following fragments move to the queue. Bytes for an offset that was already received are ignored, even if their content
+/// differs, so data never changes during a read.</para> <para>Adjacent fragments form one <em>range</em>. Exceeding <see cref="MaxRanges"/>
+/// ranges is an error; large windows have a higher limit. Adjacent fragments are merged when there are <see cref="MergeThreshold"/> more
+/// fragments than ranges, or when the fragments use more than twice their payload size plus a small constant. A peer can therefore send
+/// contiguous data in tiny frames without causing an error or unbounded memory use. The cost is one merge per 512 fragments.</para>
 /// </remarks>
 internal sealed class Reassembler(BlockPool pool, ulong window = 0)
 {
@@ -20,10 +20,14 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>The number of excess adjacent fragments that triggers a merge.</summary>
     public const int MergeThreshold = 512;
 
-    /// <summary>Larger windows allow one range per this many bytes, because an overflowing queue may drop every other packet.</summary>
+    /// <summary>
+    /// Larger windows allow one range per this many bytes (about one packet), because a congested link may drop every second packet.
+    /// </summary>
     private const ulong WindowPerRange = 1280;
 
-    /// <summary>The limit for any window size, because each insertion shifts the later fragments.</summary>
+    /// <summary>
+    /// The upper limit on ranges, regardless of the window size. It bounds the cost of an insertion, which shifts all later fragments.
+    /// </summary>
     private const ulong AbsoluteMaxRanges = 16 * 1024;
 
     private const int MaxFragmentSize = ByteQueue.LargestBlock;
@@ -47,7 +51,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>How many bytes can be read.</summary>
     public int Readable => _ready.Length;
 
-    /// <summary>The first readable bytes (one block of them).</summary>
+    /// <summary>The first contiguous block of readable bytes.</summary>
     public ReadOnlySpan<byte> First => _ready.First;
 
     /// <summary>The number of out-of-order ranges.</summary>
@@ -81,10 +85,10 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>Raises the range limit to match a larger window.</summary>
     public void OnWindowGrown(ulong largerWindow) => _allowedRanges = RangesFor(largerWindow);
 
-    /// <summary>Copies readable bytes out and returns how many.</summary>
+    /// <summary>Moves readable bytes to <paramref name="destination"/> and returns their count.</summary>
     public int Read(Span<byte> destination) => _ready.Read(destination);
 
-    /// <summary>Drops readable bytes that were used in place.</summary>
+    /// <summary>Discards bytes that the caller has read through <see cref="First"/>.</summary>
     public void Advance(int count) => _ready.DropTo(_ready.Start + (ulong)Math.Min(count, Readable));
 
     /// <summary>Drops everything.</summary>
@@ -226,7 +230,8 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         for (var i = target; i < _count; i++)
             At(i).Buffer = null!;   // the slot is now unused
         _count = target;
-        // Full fragments can never be merged. Excluding them keeps the cost at one copy per 512 insertions.
+        // Fragments of the maximum size cannot be merged. Raise the threshold by their number, so that they do not trigger a merge on every
+        // insertion.
         _mergeAt = _count - Ranges + MergeThreshold;
     }
 
@@ -246,7 +251,10 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         return new Fragment { Offset = offset, Length = length, Buffer = buffer };
     }
 
-    /// <summary>Returns the index of the first fragment that ends after an offset. Usually there is none.</summary>
+    /// <summary>
+    /// Returns the index of the first fragment that ends after <paramref name="offset"/>. In the common case that there is none, returns
+    /// the fragment count.
+    /// </summary>
     private int FirstEndingAfter(ulong offset)
     {
         if (_count == 0 || At(_count - 1).End <= offset)

@@ -20,8 +20,8 @@ internal enum ReceiveState : byte
 }
 
 /// <summary>
-/// The receiving half of a stream: reassembly, flow control and final size. The final size counts against the stream and connection windows
-/// exactly once, whichever frame reports it (RFC 9000 §4.5).
+/// The receiving half of a stream, which handles reassembly, flow control and the final size. The final size is charged to the stream and
+/// connection windows exactly once, whether it arrives in a STREAM or RESET_STREAM frame (RFC 9000 §4.5).
 /// </summary>
 internal sealed class ReceiveStream(ulong window, BlockPool pool)
 {
@@ -37,7 +37,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     /// <summary>Whether the application has stopped reading, so that incoming data is discarded.</summary>
     public bool IsStopped { get; private set; }
 
-    /// <summary>The code of STOP_SENDING.</summary>
+    /// <summary>The application error code to send in STOP_SENDING.</summary>
     public ulong StopCode { get; private set; }
 
     /// <summary>Whether a Readable event was raised and the available data has not been fully read since.</summary>
@@ -69,7 +69,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     /// <param name="offset">The stream offset of the data.</param>
     /// <param name="data">The data.</param>
     /// <param name="fin">Whether the stream ends after the data.</param>
-    /// <param name="connection">The credit of the connection.</param>
+    /// <param name="connection">The connection-level flow control state.</param>
     /// <param name="progress">True when more can be read than before.</param>
     public QuicError? OnStream(
         ulong offset, ReadOnlySpan<byte> data, bool fin, ref ReceiveCredit connection, out bool progress)
@@ -96,7 +96,7 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     /// <summary>Handles RESET_STREAM.</summary>
     /// <param name="code">The application error code.</param>
     /// <param name="finalSize">The final size.</param>
-    /// <param name="connection">The credit of the connection.</param>
+    /// <param name="connection">The connection-level flow control state.</param>
     /// <param name="aborted">Whether the reset took effect; false if all data or an earlier reset had already arrived.</param>
     public QuicError? OnReset(ulong code, ulong finalSize, ref ReceiveCredit connection, out bool aborted)
     {
@@ -148,7 +148,10 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         return State == ReceiveState.Receive;
     }
 
-    /// <summary>Doubles the window, within both limits, if it is too small for the path. Returns the increase.</summary>
+    /// <summary>
+    /// Doubles the window if it is too small for the read rate, subject to <paramref name="largestWindow"/> and
+    /// <paramref name="maxGrowth"/>. Returns the increase.
+    /// </summary>
     public ulong Grow(in PathClock clock, ulong largestWindow, ulong maxGrowth)
     {
         if (_credit.Window >= largestWindow || !_credit.ShouldGrow(clock))

@@ -2,11 +2,11 @@ namespace Mosaik.Quic.Streams;
 
 /// <summary>Holds outgoing stream or CRYPTO data from when it is written until it is acknowledged.</summary>
 /// <remarks>
-/// <para>Each byte is acknowledged, in flight, lost or unsent. Only lost ranges and ranges acknowledged out of order are stored; all other
-/// bytes between <see cref="AcknowledgedEnd"/> and <see cref="SentEnd"/> are in flight. Without loss or reordering both sets stay empty,
-/// and an ACK only advances an offset.</para> <para>To build a frame, call <see cref="TryGetNext"/>, <see cref="CopyTo"/> and
-/// <see cref="MarkSent"/>. <see cref="OnAcknowledged"/> and <see cref="OnLost"/> may be called in any order and repeatedly. Lost bytes that
-/// are acknowledged late are not retransmitted.</para>
+/// <para>Each byte is acknowledged, in flight, lost or unsent. Two range sets track the bytes that were lost and the bytes that were
+/// acknowledged out of order. All other bytes between <see cref="AcknowledgedEnd"/> and <see cref="SentEnd"/> are in flight. Without loss
+/// or reordering both sets stay empty, and an ACK only advances an offset.</para> <para>To build a frame, call <see cref="TryGetNext"/>,
+/// <see cref="CopyTo"/> and <see cref="MarkSent"/>. <see cref="OnAcknowledged"/> and <see cref="OnLost"/> may be called in any order and
+/// repeatedly. A late ACK for bytes that were declared lost cancels their retransmission.</para>
 /// </remarks>
 internal sealed class SendBuffer(BlockPool pool)
 {
@@ -56,7 +56,10 @@ internal sealed class SendBuffer(BlockPool pool)
             _bytes.CopyTo(offset, destination);
     }
 
-    /// <summary>Marks a prefix of the range from <see cref="TryGetNext"/> as sent. Returns the bytes sent for the first time.</summary>
+    /// <summary>
+    /// Marks all or the first part of the range from <see cref="TryGetNext"/> as sent. Returns the number of new bytes, excluding
+    /// retransmissions.
+    /// </summary>
     public int MarkSent(ulong offset, int length)
     {
         var end = offset + (ulong)length;

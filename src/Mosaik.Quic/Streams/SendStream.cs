@@ -9,13 +9,13 @@ internal enum SendState : byte
     /// <summary>Accepts and sends data (the RFC's "Ready" and "Send" states).</summary>
     Send,
 
-    /// <summary>The application has finished; data or FIN may still have to be sent (again).</summary>
+    /// <summary>The application has finished writing. Data or the FIN may still need to be sent or retransmitted.</summary>
     DataSent,
 
     /// <summary>Everything, FIN included, is acknowledged. Terminal.</summary>
     DataReceived,
 
-    /// <summary>Reset; RESET_STREAM is to be sent or not yet acknowledged.</summary>
+    /// <summary>The stream was reset, and the RESET_STREAM frame has not been acknowledged yet.</summary>
     ResetSent,
 
     /// <summary>RESET_STREAM is acknowledged. Terminal.</summary>
@@ -41,13 +41,13 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
 
     public bool IsTerminal => State is SendState.DataReceived or SendState.ResetReceived;
 
-    /// <summary>The code of RESET_STREAM.</summary>
+    /// <summary>The application error code to send in RESET_STREAM.</summary>
     public ulong ResetCode { get; private set; }
 
     /// <summary>Whether the stream was reset in response to STOP_SENDING.</summary>
     public bool IsStoppedByPeer { get; set; }
 
-    /// <summary>The final size of RESET_STREAM: the credit used.</summary>
+    /// <summary>The final size to send in RESET_STREAM, which equals the flow control credit used.</summary>
     public ulong FinalSize => _buffer.SentEnd;
 
     /// <summary>The peer's flow control limit.</summary>
@@ -56,22 +56,22 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>Bytes written and never sent.</summary>
     public int Unsent => _buffer.Unsent;
 
-    /// <summary>Bytes held: written and not acknowledged.</summary>
+    /// <summary>The number of buffered bytes that have not been acknowledged.</summary>
     public int Unacknowledged => _buffer.Unacknowledged;
 
     /// <inheritdoc cref="SendBuffer.AcknowledgedEnd"/>
     public ulong AcknowledgedEnd => _buffer.AcknowledgedEnd;
 
-    /// <summary>The application waits to write more.</summary>
+    /// <summary>Whether the application is waiting for buffer space.</summary>
     public bool WantsWritable { get; set; }
 
-    /// <summary>The application waits for all acknowledgements.</summary>
+    /// <summary>Whether the application is waiting for all data to be acknowledged.</summary>
     public bool WantsAcknowledged { get; set; }
 
     /// <summary>Whether all written data is acknowledged, including the FIN if the stream is finished.</summary>
     public bool IsAllAcknowledged => _buffer.Unacknowledged == 0 && _fin is FinState.None or FinState.Acknowledged;
 
-    /// <summary>True when there is something to send that needs no credit: lost bytes, or FIN alone.</summary>
+    /// <summary>Whether there is a retransmission or a FIN without data to send. Neither needs flow control credit.</summary>
     public bool HasUrgent => State is SendState.Send or SendState.DataSent
         && (_buffer.HasLost || (_fin == FinState.Pending && _buffer.Unsent == 0));
 
@@ -94,7 +94,7 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
         _fin = FinState.Pending;
     }
 
-    /// <summary>Drops everything and prepares RESET_STREAM; returns how many bytes were held.</summary>
+    /// <summary>Discards the buffered data and enters the ResetSent state. Returns the number of bytes discarded.</summary>
     public int Reset(ulong code)
     {
         State = SendState.ResetSent;
@@ -105,12 +105,12 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>Handles MAX_STREAM_DATA. Returns false if the limit did not increase.</summary>
     public bool TryRaiseLimit(ulong limit) => _credit.TryRaise(limit);
 
-    /// <summary>True once per limit at which the stream is blocked.</summary>
+    /// <summary>Returns true if a STREAM_DATA_BLOCKED frame should be sent. Returns true only once per limit value.</summary>
     public bool TryReportBlocked() => IsBlocked && _credit.TryReportBlocked();
 
     /// <summary>
-    /// Writes one STREAM frame with lost bytes, or else new bytes within the flow control limits, and sets FIN at the end of the stream.
-    /// Returns false if there is nothing to send or the frame does not fit.
+    /// Writes one STREAM frame. Lost bytes take priority over new bytes, which must fit the flow control limits. The stream's last frame
+    /// carries the FIN. Returns false if there is nothing to send or the frame does not fit.
     /// </summary>
     /// <param name="writer">The packet.</param>
     /// <param name="id">The stream.</param>
@@ -163,7 +163,7 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
         return released;
     }
 
-    /// <summary>A STREAM frame was lost.</summary>
+    /// <summary>Queues a lost STREAM frame for retransmission.</summary>
     public void OnLost(in SentFrame frame)
     {
         if (State is not (SendState.Send or SendState.DataSent))

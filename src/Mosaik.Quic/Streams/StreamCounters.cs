@@ -11,10 +11,10 @@ internal sealed class LocalStreams
     /// <summary>The peer's cumulative stream limit.</summary>
     public ulong Limit { get; private set; }
 
-    /// <summary>Whether an open has failed since the limit was last raised.</summary>
+    /// <summary>Whether <see cref="TryOpen"/> has failed since the limit was last raised.</summary>
     public bool HasBlockedOpen { get; private set; }
 
-    /// <summary>STREAMS_BLOCKED is to be sent.</summary>
+    /// <summary>Whether a STREAMS_BLOCKED frame is waiting to be sent.</summary>
     public bool BlockedPending { get; set; }
 
     /// <summary>Allocates the next index. At the limit, returns false and queues STREAMS_BLOCKED once.</summary>
@@ -35,7 +35,7 @@ internal sealed class LocalStreams
         return false;
     }
 
-    /// <summary>Handles MAX_STREAMS. Returns true if a blocked open can now proceed.</summary>
+    /// <summary>Handles MAX_STREAMS. Returns true if a caller that failed to open a stream can now retry.</summary>
     public bool Raise(ulong limit)
     {
         if (limit <= Limit)
@@ -49,9 +49,9 @@ internal sealed class LocalStreams
 }
 
 /// <summary>
-/// Limits the peer's streams of one type. A stream's credit is released when it is finished and consumed. MAX_STREAMS is sent after an
-/// eighth of the window is released, or immediately if the peer is at its limit; otherwise long-lived streams could block the update
-/// indefinitely.
+/// Limits the number of concurrent streams of one type that the peer may open. A stream stops counting toward the limit when it is finished
+/// and fully read. MAX_STREAMS is sent each time one eighth of the allowed streams have finished. If the peer has reached its limit, the
+/// frame is sent as soon as any stream finishes, because the other streams may stay open indefinitely.
 /// </summary>
 internal sealed class RemoteStreams
 {
@@ -76,7 +76,7 @@ internal sealed class RemoteStreams
     /// <summary>Forces an update because the last MAX_STREAMS was lost or the peer sent STREAMS_BLOCKED.</summary>
     public bool UpdateWanted { get; set; }
 
-    /// <summary>The limit an update announces.</summary>
+    /// <summary>The limit to send in the next MAX_STREAMS frame.</summary>
     public ulong NextLimit => Math.Min(Finished + _window, Wire.FrameReader.MaxStreamCount);
 
     /// <summary>True when MAX_STREAMS is due.</summary>

@@ -14,9 +14,7 @@ internal enum StreamEventKind : byte
     /// <summary>A partially accepted write can continue.</summary>
     Writable,
 
-    /// <summary>
-    /// Everything written is acknowledged; only after <see cref="StreamSet.NotifyWhenAcknowledged"/>.
-    /// </summary>
+    /// <summary>All written data has been acknowledged. Raised only if requested with <see cref="StreamSet.NotifyWhenAcknowledged"/>.</summary>
     AllAcknowledged,
 
     /// <summary>

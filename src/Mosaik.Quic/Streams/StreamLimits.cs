@@ -3,7 +3,9 @@ namespace Mosaik.Quic.Streams;
 /// <summary>The limits of the stream layer.</summary>
 internal static class StreamLimits
 {
-    /// <summary>The default limit on a stream's unsent bytes. Writes block at the limit and resume at half of it.</summary>
+    /// <summary>
+    /// The default limit on a stream's unsent bytes. Writes block at the limit and resume when half of the bytes have been sent.
+    /// </summary>
     public const int UnsentPerStream = 256 * 1024;
 
     /// <summary>The default limit on written, unacknowledged bytes across all streams.</summary>
@@ -12,12 +14,15 @@ internal static class StreamLimits
     /// <summary>The maximum receive window, because positions within a window are 32-bit integers.</summary>
     public const ulong LargestWindow = 1 << 30;
 
-    /// <summary>CRYPTO bytes that are buffered per level.</summary>
+    /// <summary>The maximum number of received CRYPTO bytes that are buffered per encryption level.</summary>
     public const int CryptoBuffer = 64 * 1024;
 
-    /// <summary>Data is not split into a smaller fragment than this unless the packet is empty; it waits for the next packet instead.</summary>
+    /// <summary>
+    /// The minimum size of a partial STREAM frame. If fewer bytes fit into a packet that already has other frames, the data waits for the
+    /// next packet.
+    /// </summary>
     public const int SmallestFragment = 32;
 
-    /// <summary>MAX_STREAMS is sent when this fraction of the streams allowed has finished.</summary>
+    /// <summary>MAX_STREAMS is sent each time 1/StreamUpdateFraction of the allowed concurrent streams have finished.</summary>
     public const ulong StreamUpdateFraction = 8;
 }

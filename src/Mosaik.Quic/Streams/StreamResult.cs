@@ -5,7 +5,10 @@ namespace Mosaik.Quic.Streams;
 /// <summary>The status of one direction of a stream after a read or a write.</summary>
 internal enum StreamStatus : byte
 {
-    /// <summary>Still open. An empty read is followed by a Readable event, and a partial write by a Writable event.</summary>
+    /// <summary>
+    /// The stream is still open. If a read returned no data, a Readable event follows later. If a write was partial, a Writable event
+    /// follows later.
+    /// </summary>
     Open,
 
     /// <summary>This read reached the end of the stream.</summary>
@@ -14,7 +17,9 @@ internal enum StreamStatus : byte
     /// <summary>The peer sent RESET_STREAM or STOP_SENDING with <see cref="StreamResult.Code"/>.</summary>
     Aborted,
 
-    /// <summary>Already closed: it was closed locally, an earlier read reported the end, or the stream was removed.</summary>
+    /// <summary>
+    /// This direction was already closed: by a local call, by an earlier read that reached the end, or by the stream's removal.
+    /// </summary>
     Ended,
 
     /// <summary>The write failed because the connection is closed.</summary>

@@ -52,7 +52,7 @@ internal sealed partial class StreamSet
             Reset(stream, send, code);
     }
 
-    /// <summary>Sends STOP_SENDING and discards buffered and future data. The receiving half then counts as consumed.</summary>
+    /// <summary>Sends STOP_SENDING and discards buffered and future data, as if the application had read it.</summary>
     public void StopSending(ulong id, ulong code)
     {
         if (!TryFind(id, out var stream) || stream.Receive is not { IsStopped: false, IsTerminal: false } receive)
@@ -135,7 +135,10 @@ internal sealed partial class StreamSet
         _events.Enqueue(new StreamEvent(StreamEventKind.Writable, stream.Id));
     }
 
-    /// <summary>Wakes all writers that wait for buffer space. Waking only one could block the others indefinitely if it never writes.</summary>
+    /// <summary>
+    /// Wakes all writers that wait for buffer space. If only one writer were woken and it did not write, the others could wait
+    /// indefinitely.
+    /// </summary>
     private void ReleaseMemoryWaiters()
     {
         while (_unacknowledged <= _unacknowledgedResume && _memoryWaiters.First is { } node)

@@ -89,7 +89,9 @@ internal sealed partial class StreamSet
         return null;
     }
 
-    /// <summary>Only counts DATA_BLOCKED, because credit is granted as the application reads.</summary>
+    /// <summary>
+    /// Handles DATA_BLOCKED by updating a counter. No response is needed, because credit is granted whenever the application reads.
+    /// </summary>
     public QuicError? OnDataBlocked(ulong limit)
     {
         if (limit == _receiveCredit.Limit)
@@ -97,7 +99,7 @@ internal sealed partial class StreamSet
         return null;
     }
 
-    /// <summary>STREAM_DATA_BLOCKED has no effect except that it may open the stream.</summary>
+    /// <summary>Handles STREAM_DATA_BLOCKED. Its only effect is to implicitly open the stream if the stream id is new.</summary>
     public QuicError? OnStreamDataBlocked(ulong id) => FindForFrame(id, isForReceivingHalf: true, out _);
 
     /// <summary>Responds to STREAMS_BLOCKED with an immediate MAX_STREAMS if the limit can be raised.</summary>

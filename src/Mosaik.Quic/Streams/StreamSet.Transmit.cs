@@ -15,9 +15,7 @@ internal sealed partial class StreamSet
     // A dirty flag that avoids checking every connection-level frame for each data packet.
     private bool _connectionFramesMayBeDue = true;
 
-    /// <summary>
-    /// True exactly when <see cref="WriteFrames"/> has something to write into a packet with enough room.
-    /// </summary>
+    /// <summary>Whether <see cref="WriteFrames"/> has any frames to write.</summary>
     public bool HasPendingFrames => _control.Count > 0 || _urgent.Count > 0 || (_new.Count > 0 && _sendCredit.Available > 0)
         || (_connectionFramesMayBeDue && AreConnectionFramesDue());
 
@@ -78,8 +76,8 @@ internal sealed partial class StreamSet
     }
 
     /// <summary>
-    /// Requeues a frame from <see cref="WriteFrames"/> after a loss or for a probe. A limit is resent, with its current value, only if no
-    /// newer limit has been announced.
+    /// Requeues a frame from <see cref="WriteFrames"/> after a loss or for a probe. A frame that carries a flow control limit is skipped if
+    /// a newer limit has been sent since. Otherwise the frame is resent with the current limit.
     /// </summary>
     public void OnLost(in SentFrame frame)
     {
@@ -162,7 +160,7 @@ internal sealed partial class StreamSet
         }
     }
 
-    /// <summary>Writes the control frames of a stream; true when all of them are written.</summary>
+    /// <summary>Writes a stream's pending control frames. Returns false if they do not all fit.</summary>
     private bool TryWriteControl(StreamState stream, ref FrameWriter writer, ref SentFrameList sent, PathClock clock)
     {
         ulong id = stream.Id;
@@ -188,7 +186,7 @@ internal sealed partial class StreamSet
             if (writer.Remaining < 1 + 2 * 8)
                 return false;
             stream.Control &= ~StreamControl.MaxStreamData;
-            var receive = stream.Receive!;   // only receiving halves have credit to give
+            var receive = stream.Receive!;   // only receiving halves grant credit
             if (!WindowsFrozen)
                 Grow(receive, clock);
             var limit = receive.AnnounceLimit();
@@ -213,7 +211,9 @@ internal sealed partial class StreamSet
         _connectionFramesMayBeDue = true;
     }
 
-    /// <summary>Writes one STREAM frame and reschedules the stream. After sending new data, it moves to the end of the list.</summary>
+    /// <summary>
+    /// Writes one STREAM frame and reschedules the stream. A stream that sent new data moves to the end of the round-robin list.
+    /// </summary>
     private bool TryWriteStream(StreamState stream, ref FrameWriter writer, ref SentFrameList sent)
     {
         var send = stream.Send!;   // only sending streams are in the lists
@@ -229,7 +229,9 @@ internal sealed partial class StreamSet
         return true;
     }
 
-    /// <summary>Makes a stream's membership in the data lists match what it has to send.</summary>
+    /// <summary>
+    /// Adds the stream to, or removes it from, the retransmission list and the new data list, depending on what it has to send.
+    /// </summary>
     private void Schedule(StreamState stream)
     {
         var send = stream.Send!;   // only called for sending streams
@@ -250,7 +252,10 @@ internal sealed partial class StreamSet
         }
     }
 
-    /// <summary>Queues DATA_BLOCKED once per limit if only connection flow control blocks a stream.</summary>
+    /// <summary>
+    /// Queues a DATA_BLOCKED frame if a stream has data and stream credit but the connection has no credit. The frame is queued once per
+    /// limit value.
+    /// </summary>
     private void ReportBlocked()
     {
         if (_new.Count > 0 && _sendCredit.TryReportBlocked())

@@ -10,15 +10,17 @@ namespace Mosaik.Quic.Streams;
 /// <para>Call <see cref="ApplyPeerParameters"/> first. Frame handlers (On…), application operations and <see cref="WriteFrames"/> may then
 /// be called in any order; poll the events after each batch. Report each written frame to <see cref="OnAcknowledged"/> or
 /// <see cref="OnLost"/>; a loss may be followed by a late acknowledgement. After a method returns a <see cref="QuicError"/>, only
-/// <see cref="Dispose"/> may be called.</para> <para>Three lists schedule sending without searching. <em>Control</em> holds streams with
-/// RESET_STREAM, STOP_SENDING, MAX_STREAM_DATA or STREAM_DATA_BLOCKED. <em>Urgent</em> holds retransmissions and lone FINs, which need no
-/// credit. <em>New</em> holds first transmissions, served round robin and subject to connection credit. A stream is listed only while it
-/// has such a frame, so <see cref="HasPendingFrames"/> is exact and never causes an empty packet. There are no priorities.</para> <para>A
-/// stream is removed, and its stream credit released, when both halves are terminal and <em>consumed</em>: the application has read the end
-/// or the reset, or has called <see cref="StopSending"/>. To abandon a stream, call StopSending and either Finish or Reset. Frames for
-/// removed streams are ignored.</para> <para>Receive windows double while they are too small for the path. The connection window is at
-/// least its initial size plus the growth of all streams, so a stalled large stream cannot starve the others. It stops advancing while
-/// <see cref="WindowsFrozen"/> is set.</para>
+/// <see cref="Dispose"/> may be called.</para> <para>Streams with frames to send are kept in three lists, so that sending never has to scan
+/// all streams. The <em>control</em> list is for RESET_STREAM, STOP_SENDING, MAX_STREAM_DATA and STREAM_DATA_BLOCKED. The
+/// <em>retransmit</em> list is for lost data and for FINs without data, which need no flow control credit. The <em>new data</em> list is
+/// served round robin while the connection has credit. A stream leaves a list as soon as it has no such frame, so
+/// <see cref="HasPendingFrames"/> is exact and never causes an empty packet. Streams have no priorities.</para> <para>A stream is removed,
+/// and stops counting toward the stream limit, when its sending and receiving halves are both closed. The receiving half must also be
+/// <em>consumed</em>: the application has read the end of the stream or the reset, or has called <see cref="StopSending"/>. To abandon a
+/// stream, call StopSending and either Finish or Reset. Frames for removed streams are ignored.</para> <para>A receive window doubles when
+/// it limits throughput. The connection window is at least its initial size plus the total growth of all stream windows, so a stalled
+/// stream with a large window cannot starve other streams. The connection window does not advance while <see cref="WindowsFrozen"/> is
+/// set.</para>
 /// </remarks>
 internal sealed partial class StreamSet : IDisposable
 {
@@ -42,9 +44,7 @@ internal sealed partial class StreamSet : IDisposable
     private int _unacknowledged;
     private bool _windowsFrozen;
 
-    /// <summary>
-    /// A set without streams. Nothing can be opened or sent before <see cref="ApplyPeerParameters"/>.
-    /// </summary>
+    /// <summary>Creates an empty set. No stream can be opened and no data sent before <see cref="ApplyPeerParameters"/> is called.</summary>
     /// <param name="isServer">Whether this side is the server.</param>
     /// <param name="local">Our transport parameters, with the limits granted to the peer.</param>
     /// <param name="pool">The endpoint's pool; null creates a private pool.</param>
@@ -62,7 +62,7 @@ internal sealed partial class StreamSet : IDisposable
         _pool = pool ?? new BlockPool();
         _unsentLimit = unsentPerStream;
         _unacknowledgedLimit = unacknowledged;
-        // Blocked writers resume when one stream's limit or half of the total limit is free, whichever is less.
+        // Blocked writers resume when the free buffer space reaches the per-stream limit or half the total limit, whichever is smaller.
         _unacknowledgedResume = Math.Max(unacknowledged / 2, unacknowledged - unsentPerStream);
         _isServer = isServer;
         _local = local;
@@ -73,15 +73,13 @@ internal sealed partial class StreamSet : IDisposable
         _remoteStreams = [new(local.InitialMaxStreamsBidi), new(local.InitialMaxStreamsUni)];
     }
 
-    /// <summary>
-    /// Bytes received and not yet read by the application, all streams together; gaps count as received.
-    /// </summary>
+    /// <summary>The total of received, unread bytes in all streams. Gaps before out-of-order data are included.</summary>
     public ulong BufferedReceiveBytes => _receiveCredit.Received - _receiveCredit.Consumed;
 
-    /// <summary>Bytes written and not yet acknowledged, all streams together.</summary>
+    /// <summary>The total of written, unacknowledged bytes in all streams.</summary>
     public ulong UnacknowledgedBytes => (ulong)_unacknowledged;
 
-    /// <summary>While true MAX_DATA is not raised: the endpoint holds too much unread data.</summary>
+    /// <summary>Whether to stop raising the MAX_DATA limit. The endpoint sets this property while it buffers too much unread data.</summary>
     public bool WindowsFrozen
     {
         get => _windowsFrozen;
@@ -94,7 +92,7 @@ internal sealed partial class StreamSet : IDisposable
         }
     }
 
-    /// <summary>Streams the peer opened and reset before the application had read a byte of them.</summary>
+    /// <summary>The number of incoming streams that the peer reset before the application read any data.</summary>
     public ulong EarlyResets { get; private set; }
 
     /// <summary>How often connection flow control blocked the peer, which indicates a slow reader.</summary>
@@ -103,7 +101,7 @@ internal sealed partial class StreamSet : IDisposable
     /// <summary>The number of streams that have not been removed yet.</summary>
     public int Count => _streams.Count;
 
-    /// <summary>The memory that buffers of all streams hold. Walks all streams; for tests and diagnostics.</summary>
+    /// <summary>The total size of all stream buffers, in bytes. Iterates over all streams, so use it only for tests and diagnostics.</summary>
     public long MemoryHeld
     {
         get
@@ -131,7 +129,8 @@ internal sealed partial class StreamSet : IDisposable
     }
 
     /// <summary>
-    /// Opens a stream; false when the peer allows no more (STREAMS_BLOCKED is queued, StreamsAvailable follows).
+    /// Opens a stream. If the peer's stream limit is reached, queues STREAMS_BLOCKED and returns false. A StreamsAvailable event follows
+    /// when the peer raises the limit.
     /// </summary>
     public bool TryOpen(bool bidirectional, out StreamId id)
     {
@@ -197,8 +196,8 @@ internal sealed partial class StreamSet : IDisposable
     }
 
     /// <summary>
-    /// Finds a frame's stream, implicitly opening it and all lower streams of its type (RFC 9000 §3.2). A null stream without an error
-    /// means that it was already removed.
+    /// Finds the stream that a frame refers to. A new incoming stream is opened implicitly, along with all lower-numbered streams of the
+    /// same type (RFC 9000 §3.2). If the stream was already removed, returns no error and sets <paramref name="stream"/> to null.
     /// </summary>
     private QuicError? FindForFrame(ulong value, bool isForReceivingHalf, out StreamState? stream)
     {

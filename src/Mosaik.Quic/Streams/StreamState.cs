@@ -12,8 +12,8 @@ internal enum StreamControl : byte
 }
 
 /// <summary>
-/// A stream's two halves and its nodes in the lists of <see cref="StreamSet"/>. The nodes are preallocated, so scheduling does not
-/// allocate.
+/// A stream's sending and receiving halves, and its linked list nodes for the queues in <see cref="StreamSet"/>. The nodes are
+/// preallocated, so queuing a stream does not allocate.
 /// </summary>
 internal sealed class StreamState
 {
@@ -30,10 +30,10 @@ internal sealed class StreamState
 
     public StreamId Id { get; }
 
-    /// <summary>The sending half; null for streams only the peer sends on.</summary>
+    /// <summary>The sending half; null for an incoming unidirectional stream.</summary>
     public SendStream? Send { get; }
 
-    /// <summary>The receiving half; null for streams only we send on.</summary>
+    /// <summary>The receiving half; null for an outgoing unidirectional stream.</summary>
     public ReceiveStream? Receive { get; }
 
     /// <summary>Control frames to send.</summary>
@@ -42,7 +42,7 @@ internal sealed class StreamState
     /// <summary>The node in the list of streams with pending control frames.</summary>
     public LinkedListNode<StreamState> ControlNode { get; }
 
-    /// <summary>The node in the list of streams that can send without credit.</summary>
+    /// <summary>The node in the list of streams that have lost data or only a FIN to send.</summary>
     public LinkedListNode<StreamState> UrgentNode { get; }
 
     /// <summary>The node in the round-robin list of streams with new data.</summary>

@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// The private key and X.509 chain of an address discovery server. Creates and verifies TLS signatures (RFC 8446 §4.2.3), but does not
-/// validate trust in the chain.
+/// The private key and X.509 certificate chain of a QUIC address discovery server. Creates and verifies TLS signatures (RFC 8446 §4.2.3),
+/// but does not check whether a chain is trusted.
 /// </summary>
 internal sealed class CertifiedKey
 {

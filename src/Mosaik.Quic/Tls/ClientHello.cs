@@ -5,7 +5,7 @@ namespace Mosaik.Quic.Tls;
 /// <summary>The parts of a received ClientHello, as slices of the message.</summary>
 internal ref struct ClientHello
 {
-    /// <summary>Everything before the extensions; a second ClientHello repeats it byte for byte.</summary>
+    /// <summary>All fields before the extensions. A second ClientHello must repeat these bytes exactly.</summary>
     internal ReadOnlySpan<byte> Fixed { get; private set; }
 
     internal ReadOnlySpan<byte> Random { get; private set; }
@@ -71,8 +71,9 @@ internal ref struct ClientHello
     }
 
     /// <summary>
-    /// Finds a group's share (empty if absent) in a key_share extension, and counts that group's shares and all shares. Returns false if
-    /// the extension is malformed.
+    /// Searches a key_share extension for the group <paramref name="wanted"/>. <paramref name="share"/> is that group's key share, or empty
+    /// if there is none. <paramref name="occurrences"/> counts the group's entries, and <paramref name="count"/> counts all entries.
+    /// Returns false if the extension is malformed.
     /// </summary>
     internal static bool TryReadShare(
         ReadOnlySpan<byte> extension,
@@ -131,7 +132,7 @@ internal ref struct ClientHello
             }
             start += data.Length;
         }
-        // No type occurs twice in a checked block, so the order is total.
+        // The block was already checked for duplicate extension types, so the sort order is unambiguous.
         list.Sort(static (a, b) => a.Type.CompareTo(b.Type));
         return list;
     }

@@ -2,9 +2,7 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Quic.Tls;
 
-/// <summary>
-/// The SubjectPublicKeyInfo of an Ed25519 key: twelve constant bytes and the key.
-/// </summary>
+/// <summary>Encodes and decodes the SubjectPublicKeyInfo of an Ed25519 key: a fixed 12-byte prefix followed by the 32-byte key.</summary>
 internal static class RawPublicKey
 {
     /// <summary>Length of the structure.</summary>

@@ -6,10 +6,10 @@ namespace Mosaik.Quic.Tls;
 /// </summary>
 internal enum TlsAlert : byte
 {
-    /// <summary>A message came at the wrong level or in the wrong order.</summary>
+    /// <summary>A message arrived at the wrong encryption level or in the wrong order.</summary>
     UnexpectedMessage = 10,
 
-    /// <summary>No common parameters.</summary>
+    /// <summary>The client and the server have no security parameters in common.</summary>
     HandshakeFailure = 40,
 
     /// <summary>The raw public key is malformed or is not the expected key.</summary>
@@ -24,7 +24,7 @@ internal enum TlsAlert : byte
     /// <summary>A message could not be parsed.</summary>
     DecodeError = 50,
 
-    /// <summary>A signature or a Finished is wrong.</summary>
+    /// <summary>A signature or a Finished message failed verification.</summary>
     DecryptError = 51,
 
     /// <summary>TLS 1.3 was not offered.</summary>
@@ -33,7 +33,7 @@ internal enum TlsAlert : byte
     /// <summary>A mandatory extension is missing.</summary>
     MissingExtension = 109,
 
-    /// <summary>An extension that was not offered.</summary>
+    /// <summary>The peer sent an extension that was not offered.</summary>
     UnsupportedExtension = 110,
 
     /// <summary>The client sent no certificate.</summary>

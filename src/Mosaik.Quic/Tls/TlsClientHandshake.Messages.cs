@@ -96,7 +96,8 @@ internal sealed partial class TlsClientHandshake
         return isRetry || !keyShare.IsEmpty || Fail(TlsAlert.MissingExtension, "ServerHello without a key share");
     }
 
-    // RFC 8446 §4.2: an offered extension in the wrong message is illegal_parameter; any other is unsupported_extension.
+    // RFC 8446 §4.2: the alert is illegal_parameter if we offered the extension but it appears in the wrong message, and
+    // unsupported_extension if we never offered it.
     private bool FailOnExtension(ushort type, string message)
     {
         var offered = type is ExtensionType.SupportedGroups or ExtensionType.SignatureAlgorithms or ExtensionType.Alpn
@@ -234,7 +235,7 @@ internal sealed partial class TlsClientHandshake
         _state = State.CertificateVerify;
         if (!HasRawKeys)
             return HandleCertificates(message);
-        // RFC 8446 §4.4.2.4: a server without a certificate is a decoding error.
+        // RFC 8446 §4.4.2.4: an empty Certificate message from the server causes a decode_error alert.
         if (!HandleCertificate(message, TlsAlert.DecodeError, out var key))
             return false;
         if (!_settings.AcceptsAnyKey && !key.SequenceEqual(_settings.ExpectedPeerKey.Span))

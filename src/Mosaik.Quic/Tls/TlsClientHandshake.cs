@@ -4,8 +4,9 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// The client side of the TLS handshake. Sends ClientHello (again after a HelloRetryRequest), and then Certificate, CertificateVerify and
-/// Finished once the server is authenticated. For the rejected cases, see docs/protocol/quic.md#refused-handshakes.
+/// The client side of the TLS handshake. Sends a ClientHello, and a second ClientHello if the server responds with HelloRetryRequest. After
+/// authenticating the server, sends Certificate, CertificateVerify and Finished. For the reasons to reject a handshake, see
+/// docs/protocol/quic.md#refused-handshakes.
 /// </summary>
 internal sealed partial class TlsClientHandshake : TlsHandshakeCore
 {

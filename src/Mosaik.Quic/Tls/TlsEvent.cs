@@ -15,8 +15,8 @@ internal enum TlsEventKind
     InstallReadKeys = 2,
 
     /// <summary>
-    /// <see cref="TlsEvent.Data"/> holds the peer's transport parameters. A client gets them after authenticating the server. A server gets
-    /// them with the ClientHello, because they limit what it sends before the client is authenticated.
+    /// <see cref="TlsEvent.Data"/> holds the peer's transport parameters. On a client, this event follows server authentication. On a
+    /// server, it follows the ClientHello, because the server must respect the client's limits even before the client is authenticated.
     /// </summary>
     PeerTransportParameters = 3,
 
@@ -26,9 +26,9 @@ internal enum TlsEventKind
 
 /// <summary>An action that the TLS handshake requests from its connection.</summary>
 /// <param name="Kind">What to do.</param>
-/// <param name="Level">The encryption level, for the first three kinds.</param>
-/// <param name="Data">Bytes to send or transport parameters; never reused by the core.</param>
-/// <param name="Keys">The keys to install; the receiver disposes them.</param>
+/// <param name="Level">The encryption level, for SendCrypto, InstallWriteKeys and InstallReadKeys.</param>
+/// <param name="Data">The bytes to send, or the transport parameters. The handshake never overwrites this memory.</param>
+/// <param name="Keys">The keys to install. The connection must dispose them.</param>
 internal readonly record struct TlsEvent(
     TlsEventKind Kind,
     EncryptionLevel Level,

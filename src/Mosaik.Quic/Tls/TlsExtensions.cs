@@ -30,14 +30,14 @@ internal ref struct TlsExtensions(ReadOnlySpan<byte> block)
         return null;
     }
 
-    /// <summary>The next extension of a checked block.</summary>
+    /// <summary>Reads the next extension. The block must have passed <see cref="Check"/>.</summary>
     internal bool TryNext(out ushort type, out ReadOnlySpan<byte> data)
     {
         data = default;
         return _reader.TryReadUInt16(out type) && _reader.TryReadVector16(out data);
     }
 
-    /// <summary>Looks an extension up in a checked block.</summary>
+    /// <summary>Finds an extension by type. The block must have passed <see cref="Check"/>.</summary>
     internal static bool TryFind(ReadOnlySpan<byte> block, ushort wanted, out ReadOnlySpan<byte> data)
     {
         var extensions = new TlsExtensions(block);

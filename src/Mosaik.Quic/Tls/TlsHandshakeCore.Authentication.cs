@@ -35,7 +35,7 @@ internal abstract partial class TlsHandshakeCore
     }
 
     /// <summary>
-    /// Appends our Certificate, CertificateVerify and Finished to a flight and to the transcript. Uses the X.509 chain of
+    /// Writes our Certificate, CertificateVerify and Finished messages and adds them to the transcript. Uses the X.509 chain of
     /// <paramref name="certified"/> if given, and otherwise the raw public key.
     /// </summary>
     private protected void WriteAuthentication(TlsWriter writer, bool asServer, ReadOnlySpan<byte> trafficSecret, CertifiedKey? certified = null)
@@ -77,13 +77,13 @@ internal abstract partial class TlsHandshakeCore
     private ReadOnlySpan<byte> CurrentSignatureInput(bool byServer, Span<byte> destination) =>
         destination[..BuildSignatureInput(byServer, Transcript.Current(stackalloc byte[TlsKeySchedule.MaxHashLength]), destination).Length];
 
-    /// <summary>Appends Finished to a flight and to the transcript.</summary>
+    /// <summary>Writes the Finished message and adds it to the transcript.</summary>
     private protected void WriteFinished(TlsWriter writer, ReadOnlySpan<byte> trafficSecret)
     {
         Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];
         var start = writer.Length;
         var message = writer.BeginMessage(HandshakeType.Finished);
-        // The schedule was created for ServerHello. Application secrets may be derived only after this message.
+        // The key schedule exists since ServerHello. Application secrets may be derived only after the server's Finished message.
         Schedule!.ComputeFinished(trafficSecret, Transcript.Current(hash), writer.Reserve(Transcript.HashLength));
         writer.End(message);
         Transcript.Append(writer.WrittenFrom(start));
@@ -123,14 +123,14 @@ internal abstract partial class TlsHandshakeCore
         return true;
     }
 
-    /// <summary>Checks the peer's signature over the transcript up to its Certificate.</summary>
+    /// <summary>Verifies the peer's signature, which covers the transcript through the peer's Certificate message.</summary>
     private protected bool HandleCertificateVerify(ReadOnlySpan<byte> message, bool isServer)
     {
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
         if (!reader.TryReadUInt16(out var scheme) || !reader.TryReadVector16(out var signature) || !reader.IsEmpty)
             return Fail(TlsAlert.DecodeError, "malformed CertificateVerify");
         if (scheme != TlsConstants.Ed25519Scheme)
-            return Fail(TlsAlert.IllegalParameter, "CertificateVerify with another scheme than Ed25519");
+            return Fail(TlsAlert.IllegalParameter, "CertificateVerify with a scheme other than Ed25519");
         var signed = CurrentSignatureInput(isServer, stackalloc byte[MaxSignatureInputLength]);
         if (!Ed25519Strict.Verify(_peerKey, signed, signature))
             return Fail(TlsAlert.DecryptError, "the signature of CertificateVerify is wrong");
@@ -138,7 +138,7 @@ internal abstract partial class TlsHandshakeCore
         return true;
     }
 
-    /// <summary>Checks the peer's Finished; the message is added to the transcript.</summary>
+    /// <summary>Verifies the peer's Finished message and adds it to the transcript.</summary>
     private protected bool HandleFinished(ReadOnlySpan<byte> message, ReadOnlySpan<byte> trafficSecret)
     {
         var body = message[TlsConstants.HeaderLength..];

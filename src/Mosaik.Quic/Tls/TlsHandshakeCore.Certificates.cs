@@ -3,7 +3,7 @@ namespace Mosaik.Quic.Tls;
 /// <content>Reads Certificate and CertificateVerify of a server with X.509 certificates (RFC 8446 §4.4.2, §4.4.3).</content>
 internal abstract partial class TlsHandshakeCore
 {
-    /// <summary>Stores the server's certificate chain. The message size limit bounds its length.</summary>
+    /// <summary>Stores the server's certificate chain. The chain's length is bounded by the maximum message size.</summary>
     private protected bool HandleCertificates(ReadOnlySpan<byte> message)
     {
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
@@ -25,7 +25,7 @@ internal abstract partial class TlsHandshakeCore
         return true;
     }
 
-    /// <summary>Checks that the key of the first certificate has signed the transcript.</summary>
+    /// <summary>Verifies the transcript signature with the leaf certificate's public key.</summary>
     private protected bool HandleCertifiedSignature(ReadOnlySpan<byte> message)
     {
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
@@ -34,7 +34,7 @@ internal abstract partial class TlsHandshakeCore
         if (!CertifiedKey.Schemes.Contains(scheme))
             return Fail(TlsAlert.IllegalParameter, "CertificateVerify with a scheme that was not offered");
         if (!CertifiedKey.Verify(PeerCertificates[0], scheme, CurrentSignatureInput(byServer: true, stackalloc byte[MaxSignatureInputLength]), signature))
-            return Fail(TlsAlert.DecryptError, "the signature of CertificateVerify is not that of the certificate");
+            return Fail(TlsAlert.DecryptError, "the CertificateVerify signature does not match the certificate");
         Transcript.Append(message);
         return true;
     }

@@ -6,16 +6,16 @@ namespace Mosaik.Quic.Tls;
 
 /// <summary>The sans-I/O state machine of one TLS 1.3 handshake, client or server.</summary>
 /// <remarks>
-/// <para>Implements TLS 1.3 (RFC 8446) over QUIC (RFC 9001) with mutual raw public keys (RFC 7250). The client sends ClientHello. The
-/// server responds with ServerHello at the Initial level, then EncryptedExtensions, CertificateRequest, Certificate, CertificateVerify and
-/// Finished at the Handshake level. The client responds with Certificate, CertificateVerify and Finished. One HelloRetryRequest is allowed.
-/// Keys are emitted as events as early as possible, except that a server's 1-RTT read keys wait for client authentication.</para>
-/// <para>Call <see cref="Start"/>, then <see cref="Receive"/> with in-order CRYPTO data in any fragmentation. Drain
-/// <see cref="TryPollEvent"/> after each call. If Receive returns false, the failure is permanent and the connection closes with
-/// <see cref="ErrorCode"/>. Disposing zeroes the secrets; emitted keys belong to the caller.</para> <para>Not implemented: resumption,
-/// tickets, 0-RTT, the record layer and TLS key updates (see <see cref="PacketKeys"/> for QUIC's). Peers are not authorized here, except
-/// that a client requires the expected key. For address discovery, the server presents X.509 certificates and the client is
-/// anonymous.</para>
+/// <para>Implements TLS 1.3 (RFC 8446) over QUIC (RFC 9001). Both sides authenticate with raw public keys (RFC 7250). The client sends
+/// ClientHello. The server responds with ServerHello at the Initial level, then EncryptedExtensions, CertificateRequest, Certificate,
+/// CertificateVerify and Finished at the Handshake level. The client responds with Certificate, CertificateVerify and Finished. One
+/// HelloRetryRequest is allowed. Keys are emitted as events as early as possible, except that a server emits its 1-RTT read keys only after
+/// authenticating the client.</para> <para>Call <see cref="Start"/>, then pass CRYPTO data to <see cref="Receive"/> in order, in chunks of
+/// any size. Drain <see cref="TryPollEvent"/> after each call. If Receive returns false, the failure is permanent and the connection closes
+/// with <see cref="ErrorCode"/>. Disposing zeroes the secrets. The caller owns the emitted keys.</para> <para>Resumption, session tickets,
+/// 0-RTT, the record layer and TLS key updates are not implemented. QUIC key updates are in <see cref="PacketKeys"/>. A client checks that
+/// the server has the expected key; all other authorization is left to the caller. Address discovery connections are a special case: the
+/// server presents X.509 certificates and the client is anonymous.</para>
 /// </remarks>
 internal abstract partial class TlsHandshakeCore : IDisposable
 {
@@ -60,10 +60,15 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     /// <summary>The negotiated application protocol; null before it is known.</summary>
     internal string? Alpn { get; private protected set; }
 
-    /// <summary>The authenticated key of the peer; empty before the handshake is complete, and without raw keys.</summary>
+    /// <summary>
+    /// The peer's authenticated raw public key. Empty until the handshake is complete, and always empty in an X.509 handshake.
+    /// </summary>
     internal ReadOnlyMemory<byte> PeerPublicKey => IsComplete && HasRawKeys ? _peerKey : default(ReadOnlyMemory<byte>);
 
-    /// <summary>On an anonymous client, the server's certificate chain. A complete handshake proves possession of the leaf's key.</summary>
+    /// <summary>
+    /// On an anonymous client, the server's certificate chain. A completed handshake proves that the server holds the leaf certificate's
+    /// private key.
+    /// </summary>
     internal IReadOnlyList<byte[]> PeerCertificates { get; private protected set; } = [];
 
     /// <summary>Whether both sides authenticate with raw public keys, as all connections between nodes do.</summary>
@@ -89,7 +94,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     /// <summary>The key schedule, available after ServerHello. After the handshake it retains only the exporter secret.</summary>
     internal TlsKeySchedule? Schedule { get; private protected set; }
 
-    /// <summary>The random field of the ClientHello, which names the connection in the key log.</summary>
+    /// <summary>The random field of the ClientHello, which identifies the connection in the key log.</summary>
     private protected byte[] ClientRandom { get; } = new byte[TlsConstants.RandomLength];
 
     /// <summary>Starts the handshake: a client queues its ClientHello, a server has nothing to do.</summary>
@@ -101,7 +106,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         ObjectDisposedException.ThrowIf(_disposed, this);
         while (ErrorCode == QuicError.NoError && !data.IsEmpty)
         {
-            // This also rejects trailing data after a message that advanced the level.
+            // This check also rejects extra data that follows the last message of an encryption level.
             if (level != ReadLevel)
                 return Fail(TlsAlert.UnexpectedMessage, "handshake data at the wrong encryption level");
             ReceiveSome(ref data);
@@ -112,8 +117,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     internal bool TryPollEvent(out TlsEvent e) => _events.TryDequeue(out e);
 
     /// <summary>
-    /// Keying material for the application (RFC 8446 §7.5): equal on both sides. False before the handshake is
-    /// complete.
+    /// Exports keying material, which is identical on both sides (RFC 8446 §7.5). Returns false before the handshake is complete.
     /// </summary>
     /// <exception cref="ArgumentOutOfRangeException">The label does not have 1 to 249 bytes.</exception>
     internal bool ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output)
@@ -143,12 +147,12 @@ internal abstract partial class TlsHandshakeCore : IDisposable
     private protected abstract void DisposeRole();
 
     /// <summary>
-    /// Checks a message's type before its body is buffered. Returns false after failing the handshake. Sets <paramref name="skip"/> if the
-    /// body should be discarded as it arrives.
+    /// Checks a message's type before its body is buffered. For an unexpected type, fails the handshake and returns false. Sets
+    /// <paramref name="skip"/> if the body should be discarded as it arrives.
     /// </summary>
     private protected abstract bool Expects(HandshakeType type, out bool skip);
 
-    /// <summary>Handles a complete message of an expected type. Returns false after failing the handshake.</summary>
+    /// <summary>Handles a complete message of an expected type. Returns false if the handshake has failed.</summary>
     private protected abstract bool Handle(HandshakeType type, ReadOnlySpan<byte> message);
 
     private protected bool Fail(TlsAlert alert, string reason)
@@ -188,15 +192,13 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         _events.Enqueue(new TlsEvent(TlsEventKind.HandshakeComplete, EncryptionLevel.OneRtt, default, Keys: null));
     }
 
-    /// <summary>Makes the ephemeral key of a group.</summary>
+    /// <summary>Generates an ephemeral key for a key exchange group.</summary>
     private protected KeyExchange CreateExchange(NamedGroup group) =>
         group == NamedGroup.X25519 && !_settings.FixedX25519PrivateKey.IsEmpty
             ? X25519Exchange.FromPrivateKey(_settings.FixedX25519PrivateKey.Span)
             : KeyExchange.Create(group, _settings.Random);
 
-    /// <summary>
-    /// Derives the handshake secrets after ServerHello; false when the share of the peer is unusable.
-    /// </summary>
+    /// <summary>Derives the handshake secrets after ServerHello. Returns false if the peer's key share is invalid.</summary>
     private protected bool TryEnterHandshake(KeyExchange exchange, ReadOnlySpan<byte> peerShare)
     {
         Span<byte> secret = stackalloc byte[KeyExchange.SharedSecretLength];
@@ -212,7 +214,7 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         return true;
     }
 
-    /// <summary>Derives the application secrets; the transcript ends at the server's Finished.</summary>
+    /// <summary>Derives the application secrets. The last message in the transcript must be the server's Finished.</summary>
     private protected void EnterApplication(TlsKeySchedule schedule)
     {
         Span<byte> hash = stackalloc byte[TlsKeySchedule.MaxHashLength];

@@ -8,9 +8,9 @@ namespace Mosaik.Quic.Tls;
 /// secrets derived from them.
 /// </summary>
 /// <remarks>
-/// Order: construct, <see cref="EnterHandshake"/> with the hash through ServerHello, <see cref="EnterApplication"/>
-/// with the hash through the server's Finished. Everything is zeroed on dispose; the handshake secret is overwritten by
-/// the master secret. There is no resumption secret: nothing is resumed.
+/// Call <see cref="EnterHandshake"/> with the transcript hash through ServerHello, and then <see cref="EnterApplication"/> with the
+/// transcript hash through the server's Finished. The master secret overwrites the handshake secret, and disposing zeroes all secrets. No
+/// resumption secret is derived, because session resumption is not supported.
 /// </remarks>
 internal sealed class TlsKeySchedule : IDisposable
 {
@@ -26,7 +26,7 @@ internal sealed class TlsKeySchedule : IDisposable
     private readonly HashAlgorithmName _hash;
     private readonly int _length;
 
-    // current | client handshake | server handshake | client application | server application | exporter
+    // Six consecutive secrets: current, client handshake, server handshake, client application, server application, exporter.
     private readonly byte[] _secrets;
 
     internal TlsKeySchedule(CipherSuite suite)
@@ -51,7 +51,7 @@ internal sealed class TlsKeySchedule : IDisposable
 
     private ReadOnlySpan<byte> EmptyHash => _length == MaxHashLength ? EmptyHashSha384 : EmptyHashSha256;
 
-    /// <summary>Mixes in the agreed secret and derives the handshake traffic secrets.</summary>
+    /// <summary>Derives the handshake secret and the handshake traffic secrets from the key exchange's shared secret.</summary>
     internal void EnterHandshake(ReadOnlySpan<byte> sharedSecret, ReadOnlySpan<byte> transcriptHash)
     {
         var salt = _length == MaxHashLength ? DerivedEarlySha384 : DerivedEarlySha256;
@@ -79,7 +79,7 @@ internal sealed class TlsKeySchedule : IDisposable
         Derive("exp master"u8, transcriptHash, Secret(5));
     }
 
-    /// <summary>The verify data of a Finished (RFC 8446 §4.4.4) under a handshake traffic secret.</summary>
+    /// <summary>Computes the verify_data of a Finished message from a handshake traffic secret (RFC 8446 §4.4.4).</summary>
     internal ReadOnlySpan<byte> ComputeFinished(
         ReadOnlySpan<byte> trafficSecret,
         ReadOnlySpan<byte> transcriptHash,
@@ -123,8 +123,8 @@ internal sealed class TlsKeySchedule : IDisposable
     }
 
     /// <summary>
-    /// Zeroes all secrets except the exporter's. Call once the packet keys exist, because the traffic secrets would reveal every later key
-    /// generation.
+    /// Zeroes all secrets except the exporter secret. Call as soon as the packet keys have been derived, because a leaked traffic secret
+    /// would reveal every later key generation.
     /// </summary>
     internal void ClearAllButExporter() => CryptographicOperations.ZeroMemory(_secrets.AsSpan(0, 5 * _length));
 

@@ -152,7 +152,8 @@ internal sealed partial class TlsServerHandshake
         return true;
     }
 
-    // Selects the server's most preferred group that has a share, or else the first common group for a HelloRetryRequest.
+    // Selects the server's most preferred group for which the client sent a key share. If there is none, selects the first group that both
+    // sides support, to be requested in a HelloRetryRequest.
     private bool TrySelectShare(
         ReadOnlySpan<byte> clientGroups,
         ReadOnlySpan<byte> shares,
@@ -168,9 +169,9 @@ internal sealed partial class TlsServerHandshake
                 return Fail(TlsAlert.DecodeError, "malformed key share");
             var listed = ClientHello.Contains(clientGroups, (ushort)candidate);
             if (occurrences > 1 || (occurrences == 1 && !listed))
-                return Fail(TlsAlert.IllegalParameter, "a key share twice or for a group that is not listed");
+                return Fail(TlsAlert.IllegalParameter, "duplicate key share, or key share for an unlisted group");
             if (_state == State.SecondClientHello && candidate == _retryGroup && (occurrences != 1 || count != 1))
-                return Fail(TlsAlert.IllegalParameter, "the second ClientHello has not exactly the requested share");
+                return Fail(TlsAlert.IllegalParameter, "the second ClientHello must contain only the requested key share");
             if (!listed)
                 continue;
             common ??= candidate;

@@ -4,8 +4,9 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// The server side of the TLS handshake. Responds to ClientHello with its full flight, after at most one HelloRetryRequest, and then
-/// authenticates the client. For the rejected cases, see docs/protocol/quic.md#refused-handshakes.
+/// The server side of the TLS handshake. Responds to ClientHello with all messages from ServerHello to Finished, after at most one
+/// HelloRetryRequest, and then authenticates the client. For the reasons to reject a handshake, see
+/// docs/protocol/quic.md#refused-handshakes.
 /// </summary>
 internal sealed partial class TlsServerHandshake : TlsHandshakeCore
 {
@@ -40,7 +41,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
     /// <inheritdoc/>
     private protected override void DisposeRole()
     {
-        // The ephemeral key lives only while the ClientHello is handled.
+        // Nothing to dispose: the ephemeral key is disposed as soon as the ClientHello has been handled.
     }
 
     /// <inheritdoc/>
@@ -122,7 +123,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         WriteAuthentication(writer, asServer: true, schedule.ServerHandshakeTraffic, _settings.Certificate);
         EnterApplication(schedule);
         SendCrypto(EncryptionLevel.Handshake, writer.Memory);
-        // The server may send at once; it reads 1-RTT only when the client is authenticated (RFC 9001 §5.7).
+        // The server may send 1-RTT packets immediately, but must not read any until the client is authenticated (RFC 9001 §5.7).
         InstallWriteKeys(EncryptionLevel.OneRtt, schedule.ServerApplicationTraffic);
         ReadLevel = EncryptionLevel.Handshake;
         _state = HasRawKeys ? State.Certificate : State.Finished;

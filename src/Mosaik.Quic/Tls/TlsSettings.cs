@@ -28,10 +28,10 @@ internal abstract record TlsSettings
     /// <summary>Where random bytes and ephemeral keys come from.</summary>
     internal required RandomSource Random { get; init; }
 
-    /// <summary>The suites to offer or accept. The client's order wins.</summary>
+    /// <summary>The cipher suites to offer or accept. A server selects by the client's order of preference.</summary>
     internal IReadOnlyList<CipherSuite> CipherSuites { get; init; } = DefaultCipherSuites;
 
-    /// <summary>The groups to offer or accept; a client sends a share of the first one.</summary>
+    /// <summary>The key exchange groups to offer or accept. A client sends a key share for the first group.</summary>
     internal IReadOnlyList<NamedGroup> Groups { get; init; } = DefaultGroups;
 
     /// <summary>Receives NSS key log lines; null disables key logging.</summary>
@@ -70,7 +70,10 @@ internal abstract record TlsSettings
 /// <summary>The TLS settings of a client.</summary>
 internal sealed record TlsClientSettings : TlsSettings
 {
-    /// <summary>A sentinel for <see cref="ExpectedPeerKey"/> that accepts any server key. Its length differs from that of a real key.</summary>
+    /// <summary>
+    /// A sentinel value for <see cref="ExpectedPeerKey"/> that accepts any server key. It is 33 bytes long, so it cannot be mistaken for a
+    /// real key.
+    /// </summary>
     internal static ReadOnlyMemory<byte> AnyKey { get; } = new byte[Ed25519Strict.PublicKeyLength + 1];
 
     /// <summary>The 32-byte public key that the server must authenticate with.</summary>
@@ -90,6 +93,6 @@ internal sealed record TlsClientSettings : TlsSettings
 /// <summary>The TLS settings of a server.</summary>
 internal sealed record TlsServerSettings : TlsSettings
 {
-    /// <summary>The certificate to present to anonymous clients; null uses mutual raw public keys.</summary>
+    /// <summary>The certificate to present to anonymous clients. If null, both sides authenticate with raw public keys.</summary>
     internal CertifiedKey? Certificate { get; init; }
 }

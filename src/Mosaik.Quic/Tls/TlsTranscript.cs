@@ -21,7 +21,7 @@ internal sealed class TlsTranscript : IDisposable
     private IncrementalHash Selected =>
         _hash ?? throw new InvalidOperationException("The transcript hash algorithm has not been selected yet.");
 
-    /// <summary>Adds the first ClientHello of a client; the bytes are kept until the hash is selected.</summary>
+    /// <summary>Buffers a client's first ClientHello until the hash algorithm is selected.</summary>
     internal void AppendBeforeSelection(ReadOnlyMemory<byte> message) => _waiting = message;
 
     /// <summary>Selects the hash algorithm and hashes the buffered ClientHello.</summary>

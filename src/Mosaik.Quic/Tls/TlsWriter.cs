@@ -3,7 +3,8 @@ using System.Buffers.Binary;
 namespace Mosaik.Quic.Tls;
 
 /// <summary>
-/// Writes TLS presentation language into one growing array; lengths are patched when their vector ends.
+/// Writes TLS-encoded data to a growable buffer. The length prefix of a vector (a variable-length field) is filled in after the vector's
+/// content has been written.
 /// </summary>
 internal sealed class TlsWriter(int capacity)
 {
@@ -13,7 +14,7 @@ internal sealed class TlsWriter(int capacity)
     /// <summary>How many bytes were written.</summary>
     internal int Length => _length;
 
-    /// <summary>The written bytes. Do not write more after handing them out.</summary>
+    /// <summary>The written bytes. Do not use the writer after passing this memory to other code.</summary>
     internal ReadOnlyMemory<byte> Memory => _buffer.AsMemory(0, _length);
 
     internal ReadOnlySpan<byte> WrittenFrom(int start) => _buffer.AsSpan(start, _length - start);

@@ -3,12 +3,13 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Quic.Turns;
 
 /// <summary>
-/// Decides how long the receive thread polls before it blocks: briefly at high packet rates, and always for at least the configured busy
-/// polling time.
+/// Decides how long the receive thread polls the socket before it blocks. The thread always polls for the configured minimum time. At high
+/// packet rates, it polls for at least 100 µs.
 /// </summary>
 /// <remarks>
-/// At high rates, blocking and waking takes about as long as the gap between datagrams, and also slows the sender. More importantly, Linux
-/// tends to wake a receiver on the sender's core, where it waits while another core is idle. A polling thread keeps its core.
+/// At high rates, blocking and waking the thread takes about as long as the gap between datagrams, and also slows the sender. More
+/// importantly, Linux tends to wake the receive thread on the sending thread's CPU core, where the receive thread must wait even if another
+/// core is idle. A polling thread stays on its own core.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal struct AdaptivePolling
@@ -16,10 +17,13 @@ internal struct AdaptivePolling
     /// <summary>The polling time at high rates: about the gap between two bursts of a timer-driven sender.</summary>
     private static readonly TimeSpan BurstPollTime = TimeSpan.FromMicroseconds(100);
 
-    /// <summary>The rate counts as high when the average interval is below this.</summary>
+    /// <summary>The packet rate is considered high when the average interval between datagrams is below this value.</summary>
     private static readonly TimeSpan HighRateInterval = TimeSpan.FromMicroseconds(30);
 
-    /// <summary>A longer interval resets the average to this value, so polling resumes only after dozens of datagrams.</summary>
+    /// <summary>
+    /// The cap on the average interval. One longer gap resets the average to the cap, and it then takes dozens of datagrams to detect a
+    /// high rate again.
+    /// </summary>
     private static readonly TimeSpan MaxInterval = TimeSpan.FromMilliseconds(1);
 
     /// <summary>Each new interval contributes 1/Weight to the moving average.</summary>

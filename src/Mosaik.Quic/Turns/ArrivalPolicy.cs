@@ -1,11 +1,13 @@
 namespace Mosaik.Quic.Turns;
 
 /// <summary>
-/// The receive thread's policy: how much it receives before sending responses, and when it runs a reader's continuation inline.
+/// Decides how many datagrams the receive thread processes before it sends responses, and whether the thread runs readers inline. A
+/// <em>reader</em> is the continuation of an application's completed read.
 /// </summary>
 /// <remarks>
-/// Waking another thread takes longer than most readers run, even in bulk transfers, so readers run inline regardless of the amount of
-/// data. Slow readers cause a cooldown, during which readers run on other threads.
+/// Most readers finish sooner than another thread could wake up, even in bulk transfers, so readers run inline regardless of the amount of
+/// data. However, a slow reader delays receiving. Slow readers therefore start a cooldown period, during which readers run on other
+/// threads.
 /// </remarks>
 internal static class ArrivalPolicy
 {
@@ -18,21 +20,30 @@ internal static class ArrivalPolicy
     /// <summary>A reader that runs longer than this adds to the cooldown.</summary>
     private static readonly TimeSpan SlowReaderThreshold = TimeSpan.FromMicroseconds(100);
 
-    /// <summary>The cooldown as a multiple of the reader's run time, which bounds the share of time lost to slow readers.</summary>
+    /// <summary>
+    /// A slow reader extends the cooldown by this multiple of its run time. This bounds the fraction of time that the receive thread spends
+    /// in slow readers.
+    /// </summary>
     private const int CooldownFactor = 20;
 
-    /// <summary>The watchdog's check interval. If one reader spans two checks, the receive thread is replaced.</summary>
+    /// <summary>
+    /// The interval at which a watchdog checks the receive thread. If the same reader is running at two consecutive checks, a new receive
+    /// thread takes over.
+    /// </summary>
     public static readonly TimeSpan WatchInterval = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>The longest that one reader can block receiving.</summary>
+    /// <summary>The longest time for which one reader can delay receiving before the watchdog intervenes.</summary>
     private static readonly TimeSpan MaxBlockingTime = WatchInterval * 2;
 
-    /// <summary>The cooldown takes effect only above this amount, because a reader may be slow merely because it was preempted.</summary>
+    /// <summary>
+    /// Inlining is disabled only while the remaining cooldown exceeds this value. This tolerates an occasional slow reader, whose thread
+    /// may just have been preempted.
+    /// </summary>
     private static readonly TimeSpan CooldownTolerance = MaxBlockingTime * CooldownFactor;
 
     /// <summary>Whether to receive more before sending responses.</summary>
     /// <param name="datagrams">The datagrams received since the last response.</param>
-    /// <param name="elapsed">The time since the first of them.</param>
+    /// <param name="elapsed">The time since the first of these datagrams was received.</param>
     public static bool ShouldKeepDraining(int datagrams, TimeSpan elapsed) => datagrams < DrainDatagrams && elapsed < DrainTime;
 
     /// <summary>Whether a reader may run inline.</summary>
@@ -46,7 +57,7 @@ internal static class ArrivalPolicy
     {
         if (run <= SlowReaderThreshold)
             return cooldown;
-        // Time after the thread was replaced did not block receiving.
+        // Count at most MaxBlockingTime, because a replacement thread is receiving after that time.
         var blocked = run < MaxBlockingTime ? run : MaxBlockingTime;
         return (cooldown > TimeSpan.Zero ? cooldown : TimeSpan.Zero) + (blocked * CooldownFactor);
     }

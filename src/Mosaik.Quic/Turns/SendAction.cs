@@ -1,9 +1,9 @@
 namespace Mosaik.Quic.Turns;
 
-/// <summary>What a thread does about pending output when it releases an endpoint's driver lock.</summary>
+/// <summary>Specifies how pending datagrams are sent when a thread releases the endpoint's lock.</summary>
 internal enum SendAction
 {
-    /// <summary>Nothing, because there is no output or another thread will send it.</summary>
+    /// <summary>No action is needed, because there is nothing to send or another thread will send it.</summary>
     None,
 
     /// <summary>Runs the event loop on this thread to send the output.</summary>

@@ -2,10 +2,11 @@ namespace Mosaik.Quic.Turns;
 
 /// <summary>Decides when an endpoint sends pending data, and on which thread.</summary>
 /// <remarks>
-/// <para>An endpoint has no send thread. Any thread that holds the driver lock may run a <em>turn</em>, a pass of the event loop that sends
-/// all pending data. Waking another thread costs more than most turns, but each turn costs a system call. The current thread therefore
-/// sends isolated small writes inline, and other writes are batched.</para> <para>A <em>pending reader</em> has been notified of received
-/// data but has not resumed yet. The policy has no clock or threads of its own. See docs/architecture.md#send-scheduling.</para>
+/// <para>An endpoint has no send thread. Instead, any thread that holds the endpoint's lock may run a <em>turn</em>: one pass of the event
+/// loop, which sends all pending data. Running a turn inline is usually faster than waking another thread, but one turn per write would
+/// cost one system call per write. Isolated small writes are therefore sent inline, and all other writes are batched in a scheduled
+/// turn.</para> <para>A <em>pending reader</em> is an application read that has completed but whose continuation has not run yet. This
+/// class has no clock or threads of its own. See docs/architecture.md#send-scheduling.</para>
 /// </remarks>
 internal sealed class TurnPolicy
 {
@@ -16,21 +17,30 @@ internal sealed class TurnPolicy
     private static readonly TimeSpan MinIdleGap = TimeSpan.FromMicroseconds(5);
 
     /// <summary>
-    /// Limits consecutive inline sends by a continuous writer. If a system call takes longer than <see cref="MinIdleGap"/>, the send itself would
-    /// otherwise look like idle time, and every write would get its own packet.
+    /// The maximum number of back-to-back writes that are sent inline. Without this limit, a system call that takes longer than
+    /// <see cref="MinIdleGap"/> would look like idle time between writes, and every write would be sent in its own packet.
     /// </summary>
     private const int MaxConsecutiveWrites = 8;
 
-    /// <summary>With this many pending readers, writes are batched: most readers write a response, and the last one sends them all.</summary>
+    /// <summary>
+    /// The number of pending readers at which writes are batched. Most readers write a response, so the responses are held back and sent
+    /// together with the last reader's write.
+    /// </summary>
     private const int BatchingThreshold = 4;
 
-    /// <summary>Batching stops this long after the last reader was notified, because readers may be waiting for a thread.</summary>
+    /// <summary>
+    /// Batching stops this long after the most recent read completed, so that responses are not delayed by readers that are still waiting
+    /// for a thread.
+    /// </summary>
     private static readonly TimeSpan BatchingTimeout = TimeSpan.FromMilliseconds(5);
 
     /// <summary>The delay before a batch is retried on a blocked socket.</summary>
     public static readonly TimeSpan SendRetry = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>How often a writer retries the driver lock. The total is less than the time to wake the writer later.</summary>
+    /// <summary>
+    /// The number of times that a writer retries acquiring the lock. All attempts together take less time than waking the writer later
+    /// would.
+    /// </summary>
     public const int SpinAttempts = 20;
 
     /// <summary>The spin iterations between retries, about 37 ns each on any CPU.</summary>
@@ -42,7 +52,7 @@ internal sealed class TurnPolicy
     private TimeSpan _lastNotified;
     private bool _isBatching;
 
-    /// <summary>Whether a writer spins briefly for the driver lock instead of queuing its write.</summary>
+    /// <summary>Whether a writer should spin briefly for the lock instead of queuing its write.</summary>
     /// <param name="length">The bytes to be written.</param>
     public static bool ShouldSpinToWrite(int length) => length <= MaxInlineBytes;
 
@@ -65,16 +75,24 @@ internal sealed class TurnPolicy
         return !hasWork ? SendAction.None : sendInline ? SendAction.SendInline : SendAction.Schedule;
     }
 
-    /// <summary>Records when a write returned. Called without the lock; a stale value causes at most one early packet.</summary>
+    /// <summary>
+    /// Records when a write returned. Called without the lock. A race is harmless: at worst, one packet is sent inline instead of being
+    /// batched.
+    /// </summary>
     public void OnWriteFinished(TimeSpan now) => _lastWriteEnd = now.Ticks;
 
-    /// <summary>Decides how to send flow control credit after a read. A turn that is already pending will include it.</summary>
+    /// <summary>
+    /// Decides how to send the flow control update that a read may produce. If a turn is already pending, that turn sends the update.
+    /// </summary>
     /// <param name="wasTurnPending">Whether there was something to send before the read.</param>
     /// <param name="hasWork">Whether there is something to send now.</param>
     public static SendAction AfterRead(bool wasTurnPending, bool hasWork) =>
         wasTurnPending ? SendAction.None : AfterOther(hasWork);
 
-    /// <summary>Schedules a turn after any other operation, so that several operations share it.</summary>
+    /// <summary>
+    /// Decides how to send after an operation other than a read or a write. The turn is always scheduled, so that consecutive operations
+    /// share one turn.
+    /// </summary>
     /// <param name="hasWork">Whether there is anything to send.</param>
     public static SendAction AfterOther(bool hasWork) => hasWork ? SendAction.Schedule : SendAction.None;
 

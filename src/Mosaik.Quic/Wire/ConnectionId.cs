@@ -16,7 +16,7 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
     public const int MaxLength = 20;
 
     /// <summary>
-    /// The length of every connection id this endpoint issues; short headers rely on it.
+    /// The length of every connection id that this endpoint issues. It is fixed because short headers do not encode the id's length.
     /// </summary>
     public const int LocalLength = 8;
 
@@ -25,8 +25,8 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
     private readonly uint _third;
     private readonly byte _length;
 
-    /// <summary>An id with these bytes.</summary>
-    /// <exception cref="ArgumentException">More than 20 bytes; parsers check the length first.</exception>
+    /// <summary>Creates an id from its bytes.</summary>
+    /// <exception cref="ArgumentException">The id is longer than 20 bytes. Parsers must check the length first.</exception>
     public ConnectionId(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length > MaxLength)
@@ -55,13 +55,10 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
     /// <summary>True for the id of length zero.</summary>
     public bool IsEmpty => _length == 0;
 
-    /// <summary>
-    /// The first eight bytes as a big-endian number; for ids of exactly eight bytes (all we issue) this identifies the
-    /// id.
-    /// </summary>
+    /// <summary>The first eight bytes as a big-endian integer. Locally issued ids are eight bytes long, so this is their entire value.</summary>
     public ulong AsUInt64 => _first;
 
-    /// <summary>The id of eight bytes that <see cref="AsUInt64"/> maps to <paramref name="value"/>.</summary>
+    /// <summary>Creates an eight-byte id. This is the inverse of <see cref="AsUInt64"/>.</summary>
     public static ConnectionId FromUInt64(ulong value) => new(value);
 
     /// <summary>Reads an id of <paramref name="length"/> bytes. Returns false if it is too long or the input is truncated.</summary>

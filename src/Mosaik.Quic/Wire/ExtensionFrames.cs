@@ -10,7 +10,7 @@ internal enum FrameExtensions : byte
     /// <summary>Several paths in one connection (draft-ietf-quic-multipath).</summary>
     Multipath = 1,
 
-    /// <summary>iroh's exchange of candidate addresses for hole punching.</summary>
+    /// <summary>The exchange of candidate addresses for hole punching, as defined by the Rust library iroh.</summary>
     NatTraversal = 2,
 
     /// <summary>The peer reports our observed address (draft-ietf-quic-address-discovery).</summary>
@@ -18,7 +18,9 @@ internal enum FrameExtensions : byte
 }
 
 /// <summary>The wire types of extension frames, which are allowed only in 1-RTT packets (docs/protocol/paths.md#frames).</summary>
-/// <remarks>A frame's variant with ECN counts or with an IPv6 address has the listed type plus one.</remarks>
+/// <remarks>
+/// Some frames have a second variant whose wire type is one higher: PATH_ACK with ECN counts, and the address frames with an IPv6 address.
+/// </remarks>
 internal static class ExtensionFrames
 {
     public const ulong PathAck = 0x3e;
@@ -36,8 +38,9 @@ internal static class ExtensionFrames
     public const ulong ObservedAddress = 0x9f81a6;
 
     /// <summary>
-    /// Maps a wire type to its frame type and extension, or to <see cref="FrameExtensions.None"/> if it is unknown. Every multipath frame
-    /// starts with a path id; three of them then have the layout of an RFC 9000 frame.
+    /// Maps a wire type to its frame type and extension. The extension is <see cref="FrameExtensions.None"/> for an unknown type. PATH_ACK,
+    /// PATH_NEW_CONNECTION_ID and PATH_RETIRE_CONNECTION_ID map to their RFC 9000 counterparts. They have the same layout, apart from the
+    /// path id that starts every multipath frame.
     /// </summary>
     public static (FrameType Type, FrameExtensions Extension) Find(ulong type) => type switch
     {

@@ -9,8 +9,8 @@ namespace Mosaik.Quic.Wire;
 internal readonly record struct EcnCounts(ulong Ect0, ulong Ect1, ulong CongestionExperienced);
 
 /// <summary>
-/// A parsed frame, stored as a compact union. Each property is valid only for the frame types that it lists, because properties share
-/// storage. Spans point into the packet's payload.
+/// A parsed frame, stored as a compact union. The properties share storage, so each property is valid only for the frame types named in its
+/// comment. Spans point into the packet's payload.
 /// </summary>
 internal ref struct Frame
 {
@@ -52,15 +52,16 @@ internal ref struct Frame
     /// <summary>RESET_STREAM: the length of the stream.</summary>
     public readonly ulong FinalSize => Third;
 
-    /// <summary>CONNECTION_CLOSE of the transport: the type of the frame that caused it, 0 if unknown.</summary>
+    /// <summary>Transport CONNECTION_CLOSE: the type of the frame that caused the error, or 0 if unknown.</summary>
     public readonly ulong TriggeringFrameType => Third;
 
     /// <summary>
-    /// NEW_CONNECTION_ID, RETIRE_CONNECTION_ID, PATH_STATUS and the frames about addresses: the sequence number; REACH_OUT: the round.
+    /// NEW_CONNECTION_ID, RETIRE_CONNECTION_ID, PATH_STATUS, ADD_ADDRESS, REMOVE_ADDRESS, OBSERVED_ADDRESS: the sequence number. REACH_OUT:
+    /// the number of the hole-punching round.
     /// </summary>
     public readonly ulong SequenceNumber => First;
 
-    /// <summary>ADD_ADDRESS, REACH_OUT, OBSERVED_ADDRESS: the address, as a new object.</summary>
+    /// <summary>ADD_ADDRESS, REACH_OUT, OBSERVED_ADDRESS: the address. Each access allocates a new object.</summary>
     public readonly IPEndPoint Address
     {
         get
@@ -97,7 +98,7 @@ internal ref struct Frame
     /// <summary>ACK: the ranges, newest first.</summary>
     public readonly AckRangeEnumerator AckRanges => new(First, Third, More);
 
-    /// <summary>ACK of type 0x03: its counts.</summary>
+    /// <summary>ACK of type 0x03: the ECN counts.</summary>
     public readonly EcnCounts EcnCounts
     {
         get

@@ -21,7 +21,7 @@ internal ref struct FrameReader
     private readonly bool _receiverIsServer;
     private readonly FrameExtensions _extensions;
     private int _position;
-    private Frame _frame;   // the helpers fill it; an out parameter would not pass the ref-safety rules
+    private Frame _frame;   // filled by the Read methods; ref safety rules prevent using an out parameter
 
     /// <summary>Reads a payload that arrived in a packet of type <paramref name="packet"/>.</summary>
     public FrameReader(ReadOnlySpan<byte> payload, PacketType packet, bool receiverIsServer, FrameExtensions extensions = default)
@@ -40,7 +40,7 @@ internal ref struct FrameReader
     /// <summary>The reason that goes with <see cref="Error"/>.</summary>
     public string? Reason { get; private set; }
 
-    /// <summary>The type of the frame that was read last, also when it failed (for CONNECTION_CLOSE).</summary>
+    /// <summary>The wire type of the most recent frame, even if that frame was invalid. Reported in CONNECTION_CLOSE.</summary>
     public ulong LastFrameType { get; private set; }
 
     /// <summary>Reads the next frame; false at the end and on an error.</summary>
@@ -249,7 +249,7 @@ internal ref struct FrameReader
         return TakeData(length);
     }
 
-    /// <summary>Frames that consist of one to three numbers.</summary>
+    /// <summary>Reads a frame that consists of one to three varints.</summary>
     private bool ReadNumbers()
     {
         if (!Next(out var first))

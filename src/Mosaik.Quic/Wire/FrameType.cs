@@ -33,7 +33,7 @@ internal enum FrameType : byte
     /// <summary>0x30 and 0x31: bit 0 = length present (RFC 9221).</summary>
     Datagram = 0x30,
 
-    // Internal values. The multi-byte wire types of these frames are in ExtensionFrames.
+    // Extension frames. These values are internal; the multi-byte wire types are defined in ExtensionFrames.
     PathAbandon = 0x80,
     PathBackup,
     PathAvailable,

@@ -33,15 +33,16 @@ internal ref struct FrameWriter
         1 + VarInt.Length(offset) + VarInt.Length((ulong)length);
 
     /// <summary>
-    /// Returns how many of <paramref name="wanted"/> data bytes fit in <paramref name="available"/> bytes after a header of
-    /// <paramref name="fixedLength"/> bytes and a length field; −1 if the header does not fit.
+    /// Returns the largest data length, up to <paramref name="wanted"/>, for which a frame fits in <paramref name="available"/> bytes. The
+    /// frame consists of <paramref name="fixedLength"/> header bytes, a varint length field and the data. Returns −1 if not even an empty
+    /// frame fits.
     /// </summary>
     public static int MaxDataLength(int available, int fixedLength, int wanted)
     {
         var left = available - fixedLength;
         if (left < 1)
             return -1;
-        // An s-byte length field limits the data to left − s and to the largest value that s bytes can encode.
+        // Try length fields of 1, 2 and 4 bytes. A longer field leaves less space for data but can encode a larger length.
         var best = Math.Min(left - 1, 63);
         if (left >= 2)
             best = Math.Max(best, Math.Min(left - 2, VarInt.MaxTwoByteValue));
@@ -69,7 +70,7 @@ internal ref struct FrameWriter
     /// <param name="ackDelay">The delay, already scaled by our ack_delay_exponent.</param>
     /// <param name="ecn">The ECN counts of received packets.</param>
     /// <param name="path">The path id of the acknowledged packets. A nonzero id selects PATH_ACK.</param>
-    /// <param name="reserved">The bytes that older ranges leave free for later frames.</param>
+    /// <param name="reserved">The number of bytes to keep free for later frames, by omitting older ranges if necessary.</param>
     public bool TryWriteAck(
         scoped ReadOnlySpan<PacketNumberRange> newestFirst, ulong ackDelay, in EcnCounts ecn = default, uint path = 0, int reserved = 0)
     {
@@ -131,7 +132,7 @@ internal ref struct FrameWriter
     public bool TryWriteStreamsBlocked(bool bidirectional, ulong limit) => TryWriteNumbers(
         bidirectional ? FrameType.StreamsBlockedBidirectional : FrameType.StreamsBlockedUnidirectional, limit);
 
-    /// <summary>RETIRE_CONNECTION_ID; PATH_RETIRE_CONNECTION_ID for all but the first path.</summary>
+    /// <summary>Writes RETIRE_CONNECTION_ID for path 0, or PATH_RETIRE_CONNECTION_ID for any other path.</summary>
     public bool TryWriteRetireConnectionId(ulong sequenceNumber, uint path = 0) => path == 0
         ? TryWriteNumbers(FrameType.RetireConnectionId, sequenceNumber)
         : TryWriteExtension(ExtensionFrames.PathRetireConnectionId, path, sequenceNumber);
@@ -168,7 +169,9 @@ internal ref struct FrameWriter
 
     public bool TryWritePathResponse(ulong data) => TryWritePathData(FrameType.PathResponse, data);
 
-    /// <summary>NEW_CONNECTION_ID, or PATH_NEW_CONNECTION_ID for all but the first path; the token has 16 bytes.</summary>
+    /// <summary>
+    /// Writes NEW_CONNECTION_ID for path 0, or PATH_NEW_CONNECTION_ID for any other path. The reset token must be 16 bytes long.
+    /// </summary>
     public bool TryWriteNewConnectionId(
         ulong sequenceNumber, ulong retirePriorTo, in ConnectionId id, scoped ReadOnlySpan<byte> statelessResetToken, uint path = 0)
     {

@@ -20,7 +20,7 @@ internal readonly struct PacketHeader
     /// <summary>QUIC version 1, the only supported version.</summary>
     public const uint Version1 = 1;
 
-    /// <summary>A client's Initial packets are in datagrams of at least this size (RFC 9000 §14.1).</summary>
+    /// <summary>The minimum size of a datagram that contains a client's Initial packet (RFC 9000 §14.1).</summary>
     public const int MinInitialDatagram = 1200;
 
     /// <summary>The bit that marks a long header.</summary>
@@ -48,10 +48,10 @@ internal readonly struct PacketHeader
     /// </summary>
     public ConnectionId SourceConnectionId { get; private init; }
 
-    /// <summary>The bytes of the destination connection id, up to 255 of them in unknown versions.</summary>
+    /// <summary>The location of the destination connection id. In other QUIC versions, the id can be up to 255 bytes long.</summary>
     public (int Offset, int Length) DestinationIdRange { get; private init; }
 
-    /// <summary>The bytes of the source connection id, up to 255 of them in unknown versions.</summary>
+    /// <summary>The location of the source connection id. In other QUIC versions, the id can be up to 255 bytes long.</summary>
     public (int Offset, int Length) SourceIdRange { get; private init; }
 
     /// <summary>The token of an Initial or Retry packet.</summary>
@@ -66,7 +66,7 @@ internal readonly struct PacketHeader
     /// <summary>Where the (protected) packet number starts; 0 for packets without one.</summary>
     public int PacketNumberOffset { get; private init; }
 
-    /// <summary>Where the packet ends and the next one of the datagram begins.</summary>
+    /// <summary>The offset just past this packet, where the next coalesced packet starts.</summary>
     public int End { get; private init; }
 
     /// <summary>Whether the packet has a packet number and an encrypted payload.</summary>
@@ -86,7 +86,7 @@ internal readonly struct PacketHeader
     /// <summary>The key phase in the first byte of a short header, after header protection was removed.</summary>
     public static bool KeyPhase(byte firstByte) => (firstByte & 0x04) != 0;
 
-    /// <summary>The length of the packet number in a first byte, after header protection was removed.</summary>
+    /// <summary>Extracts the packet number length from a header's first byte, after header protection was removed.</summary>
     public static int PacketNumberLength(byte firstByte) => (firstByte & 0x03) + 1;
 
     /// <summary>
@@ -187,7 +187,7 @@ internal readonly struct PacketHeader
 
     private static bool TryParseRetry(ReadOnlySpan<byte> datagram, int position, ref PacketHeader header)
     {
-        // A Retry without token is useless and refused by clients (RFC 9000 §17.2.5.2).
+        // Clients must discard a Retry packet with an empty token (RFC 9000 §17.2.5.2).
         var length = datagram.Length - position - RetryTagLength;
         if (length <= 0)
             return false;

@@ -12,14 +12,13 @@ namespace Mosaik.Quic.Wire;
 internal readonly record struct PacketHeaderLayout(
     int LengthOffset, int LengthSize, int PacketNumberOffset, int PacketNumberLength)
 {
-    /// <summary>The bytes of the whole header, packet number included: the associated data of the AEAD.</summary>
+    /// <summary>The length of the whole header, including the packet number. The header is the AEAD's associated data.</summary>
     public int HeaderLength => PacketNumberOffset + PacketNumberLength;
 }
 
 /// <summary>
-/// Writes packet headers before protection (RFC 9000 §17). The fixed bit is 1 in every one of them; reserved and spin
-/// bits are 0. A long header reserves its length field, which <see cref="PatchLength"/> fills in when the packet is
-/// complete.
+/// Writes unprotected packet headers (RFC 9000 §17). The fixed bit is always 1, and the reserved bits and the spin bit are always 0. In a
+/// long header, the length field is left for <see cref="PatchLength"/> to fill in when the packet is complete.
 /// </summary>
 internal static class PacketHeaderWriter
 {
@@ -57,9 +56,7 @@ internal static class PacketHeaderWriter
         return new PacketHeaderLayout(lengthOffset, lengthSize, position, packetNumberLength);
     }
 
-    /// <summary>
-    /// Writes the length of a long-header packet that ends (AEAD tag included) at <paramref name="packetEnd"/>.
-    /// </summary>
+    /// <summary>Fills in a long header's length field. <paramref name="packetEnd"/> is the offset just past the AEAD tag.</summary>
     public static void PatchLength(Span<byte> packet, in PacketHeaderLayout layout, int packetEnd) =>
         VarInt.WriteFixed(packet[layout.LengthOffset..], (ulong)(packetEnd - layout.PacketNumberOffset), layout.LengthSize);
 
@@ -84,10 +81,10 @@ internal static class PacketHeaderWriter
     }
 
     /// <summary>
-    /// Writes a Version Negotiation packet and returns its length. The received packet's ids are swapped and may have up to 255 bytes (RFC
-    /// 8999 §6).
+    /// Writes a Version Negotiation packet and returns its length. The packet echoes the received connection ids, with source and
+    /// destination swapped. Each id can be up to 255 bytes long (RFC 8999 §6).
     /// </summary>
-    /// <param name="packet">A buffer for 7 bytes, both ids and four bytes per version.</param>
+    /// <param name="packet">The output buffer. It needs 7 bytes, plus the length of both ids, plus 4 bytes per version.</param>
     /// <param name="randomBits">Seven unpredictable bits for the first byte.</param>
     /// <param name="destination">The received packet's source id.</param>
     /// <param name="source">The received packet's destination id.</param>
@@ -95,8 +92,8 @@ internal static class PacketHeaderWriter
     public static int WriteVersionNegotiation(
         Span<byte> packet, byte randomBits, ReadOnlySpan<byte> destination, ReadOnlySpan<byte> source, ReadOnlySpan<uint> versions)
     {
-        // The fixed bit is set although the packet has no version, so that it can share a port with other protocols
-        // (§17.2.1).
+        // The fixed bit is optional in this packet. Set it so that receivers can distinguish QUIC from other protocols on the same port
+        // (RFC 9000 §17.2.1).
         packet[0] = (byte)(PacketHeader.LongHeaderBit | PacketHeader.FixedBit | randomBits);
         BinaryPrimitives.WriteUInt32BigEndian(packet[1..], 0);
         var position = 5;

@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Wire;
 /// </summary>
 internal static class PacketNumber
 {
-    /// <summary>The largest packet number, 2^62 − 1; the connection ends before it is used (RFC 9000 §12.3).</summary>
+    /// <summary>The largest packet number, 2^62 − 1. A connection must close before it reaches this number (RFC 9000 §12.3).</summary>
     public const ulong MaxValue = VarInt.MaxValue;
 
     /// <summary>
@@ -17,7 +17,7 @@ internal static class PacketNumber
     public static int EncodedLength(ulong packetNumber, ulong? largestAcknowledged)
     {
         var unacknowledged = largestAcknowledged is { } acknowledged ? packetNumber - acknowledged : packetNumber + 1;
-        // n bits express a distance up to 2^(n-1); A.2: log2(distance) + 1 bits, rounded up to bytes.
+        // Appendix A.2: an n-bit packet number covers a distance of up to 2^(n-1).
         if (unacknowledged <= 1UL << 7)
             return 1;
         if (unacknowledged <= 1UL << 15)
@@ -56,7 +56,7 @@ internal static class PacketNumber
         var candidate = (expected & ~(window - 1)) | truncated;
         if (candidate + half <= expected && candidate < (1UL << 62) - window)
             return candidate + window;
-        // The MaxValue check extends A.3, so that the result never exceeds the largest valid number.
+        // The MaxValue check is an addition to Appendix A.3. It keeps the result within the valid range.
         if ((candidate > expected + half || candidate > MaxValue) && candidate >= window)
             return candidate - window;
         return candidate;

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Wire;
 
-/// <summary>Consecutive packet numbers, both ends included: one range of an ACK frame.</summary>
+/// <summary>An inclusive range of packet numbers, as listed in an ACK frame.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PacketNumberRange(ulong Smallest, ulong Largest);
 

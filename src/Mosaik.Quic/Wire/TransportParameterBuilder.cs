@@ -11,7 +11,8 @@ internal ref struct TransportParameterBuilder
     /// <summary>The required length of the scratch buffer: one slot per RFC 9000 parameter id.</summary>
     public const int NumberCount = (int)TransportParameterId.RetrySourceConnectionId + 1;
 
-    // IPv4 address and port, IPv6 address and port; then id length, at least one byte of id, token (RFC 9000 §18.2).
+    // The offset of the connection id length in preferred_address (RFC 9000 §18.2). The length follows an IPv4 address and port and an IPv6
+    // address and port, and precedes the non-empty id and the reset token.
     private const int PreferredAddressIdOffset = 4 + 2 + 16 + 2;
 
     private readonly Span<ulong> _numbers;
@@ -27,7 +28,8 @@ internal ref struct TransportParameterBuilder
     private bool _hasPreferredAddress;
 
     /// <summary>
-    /// A builder with the defaults of RFC 9000 §18.2, over scratch memory of <see cref="NumberCount"/> numbers.
+    /// Creates a builder with the defaults of RFC 9000 §18.2. <paramref name="numbers"/> is a scratch buffer with <see cref="NumberCount"/>
+    /// elements.
     /// </summary>
     public TransportParameterBuilder(Span<ulong> numbers)
     {

@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Wire;
 
-/// <summary>Writes and reads the id, length, value encoding of transport parameters (RFC 9000 §18).</summary>
+/// <summary>Writes and reads transport parameters, each encoded as an id, a length and a value (RFC 9000 §18).</summary>
 internal ref struct TransportParameterWriter(Span<byte> destination)
 {
     private readonly Span<byte> _destination = destination;

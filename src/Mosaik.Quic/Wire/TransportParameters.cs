@@ -12,13 +12,17 @@ internal enum AddressDiscoveryRole
     Both = 2,
 }
 
-/// <summary>The transport parameters of one side (RFC 9000 §18.2).</summary>
+/// <summary>
+/// The transport parameters that one endpoint sends (RFC 9000 §18.2). In the property comments, the leading number is the parameter id, and
+/// "this side" is the sender.
+/// </summary>
 /// <remarks>
-/// <para><see cref="Encode"/> deterministically writes the parameters in docs/protocol/quic.md#transport-parameters by ascending id, and
-/// omits defaults. <see cref="TryParse"/> accepts any order, unknown and grease parameters, and non-minimal ids. It rejects duplicates and
-/// malformed or forbidden values. <see cref="Validate"/> then checks the sender's role and the connection ids (RFC 9000 §7.3). Every
-/// failure is a TRANSPORT_PARAMETER_ERROR.</para> <para>Parameters of other extensions, such as ACK frequency, are neither sent nor stored.
-/// Those extensions stay inactive because they require both sides.</para>
+/// <para><see cref="Encode"/> writes the parameters in ascending id order and omits default values
+/// (docs/protocol/quic.md#transport-parameters). <see cref="TryParse"/> accepts any order, unknown and GREASE parameters, and ids that are
+/// not minimally encoded. It rejects duplicates and malformed or forbidden values. <see cref="Validate"/> then checks the sender's role and
+/// the connection ids (RFC 9000 §7.3). Every failure is a TRANSPORT_PARAMETER_ERROR.</para> <para>Parameters of unsupported extensions,
+/// such as ACK frequency, are neither sent nor stored. Ignoring them is safe, because an extension is used only if both sides announce
+/// it.</para>
 /// </remarks>
 internal sealed record TransportParameters
 {
@@ -41,7 +45,7 @@ internal sealed record TransportParameters
     /// <summary>0x00, server only: the destination connection id of the client's first Initial.</summary>
     public ConnectionId? OriginalDestinationConnectionId { get; init; }
 
-    /// <summary>0x01: milliseconds; 0 means no timeout of this side.</summary>
+    /// <summary>0x01: the idle timeout in milliseconds; 0 if this side has no idle timeout.</summary>
     public ulong MaxIdleTimeoutMilliseconds { get; init; }
 
     /// <summary>0x02, server only: the 16-byte reset token of the first connection id; empty if absent.</summary>
@@ -72,19 +76,19 @@ internal sealed record TransportParameters
     /// <summary>0x09: how many unidirectional streams the peer may open.</summary>
     public ulong InitialMaxStreamsUni { get; init; }
 
-    /// <summary>0x0a: the power of two by which ACK delays of this side are scaled.</summary>
+    /// <summary>0x0a: this side encodes ACK delays in units of 2^exponent microseconds.</summary>
     public ulong AckDelayExponent { get; init; } = DefaultAckDelayExponent;
 
-    /// <summary>0x0b: by how much this side may delay acknowledgements.</summary>
+    /// <summary>0x0b: the maximum time for which this side delays an acknowledgement.</summary>
     public ulong MaxAckDelayMilliseconds { get; init; } = DefaultMaxAckDelayMilliseconds;
 
-    /// <summary>0x0c: the peer shall not migrate to another address of its own.</summary>
+    /// <summary>0x0c: whether the peer is forbidden to migrate the connection to a new address.</summary>
     public bool DisableActiveMigration { get; init; }
 
     /// <summary>0x0d, server only: whether preferred_address is present. Its format is validated, but its value is ignored.</summary>
     public bool HasPreferredAddress { get; init; }
 
-    /// <summary>0x0e: how many connection ids of the peer this side stores, at least 2.</summary>
+    /// <summary>0x0e: the maximum number of peer-issued connection ids that this side stores; at least 2.</summary>
     public ulong ActiveConnectionIdLimit { get; init; } = DefaultActiveConnectionIdLimit;
 
     /// <summary>0x0f: the source connection id of this side's first packet.</summary>
@@ -96,16 +100,18 @@ internal sealed record TransportParameters
     /// <summary>0x20: the largest DATAGRAM frame this side accepts; 0 = none (RFC 9221 §3).</summary>
     public ulong MaxDatagramFrameSize { get; init; }
 
-    /// <summary>0x3e: the largest path id that the peer may use at first; null = no multipath.</summary>
+    /// <summary>0x3e: the initial limit on the path ids that the peer may use; null disables multipath.</summary>
     public uint? InitialMaxPathId { get; init; }
 
     /// <summary>0x9f81a176: this side's role in address discovery; null = disabled.</summary>
     public AddressDiscoveryRole? AddressDiscovery { get; init; }
 
-    /// <summary>0x3d7f91120401, one raw byte: how many addresses the peer may advertise; 0 = no NAT traversal.</summary>
+    /// <summary>
+    /// 0x3d7f91120401: the number of addresses that the peer may advertise; 0 disables NAT traversal. Encoded as one byte, not as a varint.
+    /// </summary>
     public byte MaxPeerAddresses { get; init; }
 
-    /// <summary>The encoding, ascending by id.</summary>
+    /// <summary>Encodes the parameters in ascending id order.</summary>
     public byte[] Encode()
     {
         Span<byte> buffer = stackalloc byte[512];   // all known parameters at their longest stay below 300 bytes
@@ -153,7 +159,9 @@ internal sealed record TransportParameters
         return buffer[..writer.Written].ToArray();
     }
 
-    /// <summary>Reads the content of TLS extension 57; null and a reason when it is malformed.</summary>
+    /// <summary>
+    /// Parses the quic_transport_parameters TLS extension (type 57). If it is invalid, returns null and sets <paramref name="reason"/>.
+    /// </summary>
     public static TransportParameters? TryParse(ReadOnlySpan<byte> source, out string? reason)
     {
         if (!TryCheckUnique(source, out reason))
@@ -175,13 +183,13 @@ internal sealed record TransportParameters
     }
 
     /// <summary>
-    /// Checks what depends on the connection: server-only parameters, and the connection ids that authenticate the
-    /// handshake (RFC 9000 §7.3). Returns the reason of a TRANSPORT_PARAMETER_ERROR, or null.
+    /// Checks that a client sent no server-only parameters, and that the connection ids match the ids used in the handshake (RFC 9000
+    /// §7.3). Returns the reason for a TRANSPORT_PARAMETER_ERROR, or null if the parameters are valid.
     /// </summary>
     /// <param name="senderIsServer">True when the parameters came from a server.</param>
     /// <param name="initialSource">The source connection id of the sender's first packet.</param>
-    /// <param name="originalDestination">From a server: the destination id of our very first Initial.</param>
-    /// <param name="retrySource">From a server: the source id of the Retry we accepted, null without Retry.</param>
+    /// <param name="originalDestination">The destination id of our first Initial packet. Used only if the sender is a server.</param>
+    /// <param name="retrySource">The source id of the Retry packet that we accepted, or null. Used only if the sender is a server.</param>
     public string? Validate(
         bool senderIsServer, in ConnectionId initialSource, in ConnectionId originalDestination, ConnectionId? retrySource)
     {
@@ -211,9 +219,7 @@ internal sealed record TransportParameters
         return ActiveConnectionIdLimit < DefaultActiveConnectionIdLimit ? "active_connection_id_limit below 2" : null;
     }
 
-    /// <summary>
-    /// Checks that the bytes are a sequence of parameters and that none of them, known or not, appears twice.
-    /// </summary>
+    /// <summary>Checks that no parameter is truncated and that no id appears twice, including unknown ids.</summary>
     private static bool TryCheckUnique(ReadOnlySpan<byte> source, out string? reason)
     {
         reason = "truncated transport parameters";
@@ -223,7 +229,7 @@ internal sealed record TransportParameters
             if (!TransportParameterWriter.TrySkip(source, ref position, out _))
                 return false;
         }
-        // A parameter takes at least two bytes, so the list of ids is never more than four times the input.
+        // The allocation is bounded: a parameter takes at least two bytes, so the id array is at most four times the size of the input.
         var ids = count <= InlineIds ? stackalloc ulong[InlineIds] : new ulong[count];
         ids = ids[..count];
         for (int i = 0, position = 0; i < count; i++)

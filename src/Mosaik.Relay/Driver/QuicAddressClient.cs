@@ -12,24 +12,25 @@ internal static class QuicAddressClient
 {
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
 
-    /// <summary>Makes a single attempt.</summary>
+    /// <summary>Asks the relay for the public address once, without retrying.</summary>
     /// <param name="endpoint">The local endpoint whose public address is requested.</param>
     /// <param name="server">The relay's address discovery endpoint.</param>
-    /// <param name="host">The host name in the relay's URL, which its certificate must match.</param>
+    /// <param name="host">The host name from the relay's URL. The relay's certificate must be valid for this name.</param>
     /// <param name="timeProvider">The clock for certificate validation.</param>
     /// <param name="authorities">The trusted root certificates. Null uses the system trust store.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <returns>The observed address, or the reason for the failure.</returns>
-    public static async ValueTask<(IPEndPoint? Seen, string? Failure)> QueryAsync(
+    public static async ValueTask<(IPEndPoint? ObservedAddress, string? Failure)> QueryAsync(
         QuicEndpoint endpoint, IPEndPoint server, string host, TimeProvider timeProvider, X509Certificate2Collection? authorities,
         CancellationToken cancellationToken)
     {
         host = host.TrimEnd('.');
         try
         {
-            var name = IPAddress.TryParse(host, out _) ? null : host; // RFC 6066 §3
+            var name = IPAddress.TryParse(host, out _) ? null : host; // SNI must not contain an IP address (RFC 6066 §3)
             var report = await endpoint.DiscoverAddressAsync(server, name, QuicAddressService.Alpn, cancellationToken).ConfigureAwait(false);
-            // Validate after the handshake. Loading the system trust store during it would block all connections of the endpoint.
+            // Validate the certificates only now. Loading the system trust store during the handshake would block all of the endpoint's
+            // connections.
             return ValidateCertificates(report.Certificates, host, timeProvider.GetUtcNow(), authorities) is { } failure ? (null, failure) : (report.ObservedAddress, null);
         }
         catch (Exception error) when (error is QuicException or CryptographicException)

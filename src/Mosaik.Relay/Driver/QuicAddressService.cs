@@ -7,15 +7,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Relay.Driver;
 
 /// <summary>
-/// Reports public addresses through QUIC address discovery, which iroh nodes use (docs/protocol/relay.md#public-addresses). This requires a
-/// certificate. Without one, the service rejects handshakes immediately, because an iroh node that gets no response waits 3 s before it
-/// selects a home relay.
+/// Reports each client's public address to that client, using QUIC address discovery (docs/protocol/relay.md#public-addresses). Nodes built
+/// on the Rust library iroh use this service. The service requires a TLS certificate. If the relay has no certificate, the service still
+/// listens and rejects every handshake, because an iroh node that gets no response at all waits 3 s before it selects a relay.
 /// </summary>
 internal sealed class QuicAddressService : IAsyncDisposable
 {
     public const string Alpn = "/iroh-qad/0";
 
-    /// <summary>An iroh node stays connected to learn of address changes, and sends a keep-alive every 25 s.</summary>
+    /// <summary>Longer than iroh's keep-alive interval of 25 s, because an iroh node stays connected to learn of address changes.</summary>
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(35);
 
     private readonly QuicEndpoint _endpoint;
@@ -48,7 +48,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
             {
                 IdentitySeed = seed,
                 BindEndPoints = [.. all.Select(e => Sockets.Choose(e, all).Local)],
-                AcceptedAlpn = [certificate is null ? "nothing" : Alpn], // with an empty list, the endpoint would not respond at all
+                AcceptedAlpn = [certificate is null ? "nothing" : Alpn], // "nothing" is a placeholder: an empty list would ignore clients
                 MaxBidirectionalStreams = 0,
                 MaxUnidirectionalStreams = 0,
                 MaxConnections = (int)Math.Min(int.MaxValue, 2L * options.MaxConnections), // per node, one for IPv4 and one for IPv6
@@ -72,7 +72,10 @@ internal sealed class QuicAddressService : IAsyncDisposable
         await _accepting.ConfigureAwait(false);
     }
 
-    /// <summary>Only counts connections. The QUIC layer reports the address, and the client closes the connection.</summary>
+    /// <summary>
+    /// Accepts connections in order to count them. Nothing else is needed: the QUIC layer reports the address, and the client closes the
+    /// connection.
+    /// </summary>
     private async Task AcceptAsync()
     {
         try

@@ -124,7 +124,10 @@ internal sealed class RelayCertificate
     private static bool IsExpected(Exception error) =>
         error is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException;
 
-    /// <summary>Reads the timestamp through a handle to follow symbolic links. The link to a Kubernetes secret may never change.</summary>
+    /// <summary>
+    /// Returns a file's modification time. Opens the file in order to follow symbolic links, because Kubernetes updates a mounted secret
+    /// without modifying the link itself.
+    /// </summary>
     private static DateTime GetWriteTime(string file)
     {
         try

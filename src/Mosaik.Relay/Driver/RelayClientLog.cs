@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>Log messages of clients, event ids 6000–6099.</summary>
+/// <summary>The relay client's log messages, with event ids 6000–6099.</summary>
 internal static partial class RelayClientLog
 {
     [LoggerMessage(6001, LogLevel.Information, "Connected to relay {Relay}")]

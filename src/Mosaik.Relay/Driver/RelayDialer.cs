@@ -6,7 +6,10 @@ namespace Mosaik.Relay.Driver;
 /// <summary>Opens a client's WebSocket connection to a relay.</summary>
 internal static class RelayDialer
 {
-    /// <summary>Only version 1 is offered. Every relay supports it, and some fail to parse a list of subprotocols.</summary>
+    /// <summary>
+    /// The WebSocket subprotocol. Only version 1 is offered, because every relay supports it and some relays cannot parse a list of
+    /// subprotocols.
+    /// </summary>
     public const string Protocol = "iroh-relay-v1";
 
     /// <summary>Connects and negotiates the subprotocol.</summary>

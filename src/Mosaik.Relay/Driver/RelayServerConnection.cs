@@ -9,8 +9,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Relay.Driver;
 
 /// <summary>
-/// The server side of one relay connection: HTTP, authentication, and then a read loop and a write loop for frames. An idle connection
-/// costs only the two waiting loops, which hold no buffer.
+/// The server side of one relay connection. Handles HTTP requests, authenticates the client, and then runs a read loop and a write loop for
+/// relay frames. The loops hold no buffers while the connection is idle.
 /// </summary>
 internal sealed class RelayServerConnection(RelayServerDriver server, Socket socket, IPAddress address) : IRelayConnection, IAsyncDisposable
 {
@@ -18,8 +18,8 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     private static readonly TimeSpan OpenTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// The idle timeout between HTTP requests. It exceeds that of common proxies, because a request fails if the connection closes just as
-    /// the proxy reuses it.
+    /// The idle timeout between HTTP requests. It is longer than the timeouts of common reverse proxies, so that the proxy closes the
+    /// connection first. Otherwise the relay could close a connection just as the proxy sends a request on it.
     /// </summary>
     private static readonly TimeSpan KeepAlive = TimeSpan.FromMinutes(3);
 
@@ -61,7 +61,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _stream.DisposeAsync();
 
-    private async ValueTask<(WebSocket Socket, RelayId Id, bool KnowsStatus)?> OpenAsync(CancellationToken shutdown)
+    private async ValueTask<(WebSocket Socket, RelayId Id, bool SupportsStatus)?> OpenAsync(CancellationToken shutdown)
     {
         if (server.Certificate is { } certificate)
         {

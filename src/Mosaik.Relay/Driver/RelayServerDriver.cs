@@ -9,7 +9,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>Accepts relay connections. They share one <see cref="RelayServerCore"/> under a lock that is held only to move a message.</summary>
+/// <summary>
+/// Runs a relay server's listeners, connections and timers. All connections share one <see cref="RelayServerCore"/>. Its lock is held only
+/// briefly, to enqueue or dequeue a message.
+/// </summary>
 internal sealed class RelayServerDriver : IAsyncDisposable
 {
     /// <summary>The limit for all send queues together.</summary>
@@ -69,7 +72,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
 
     /// <summary>The URLs with which nodes can reach the relay.</summary>
     public IReadOnlyList<Uri> Urls =>
-        [.. _listeners.Select(l => RelayUrl.Of((IPEndPoint)l.LocalEndPoint!, l.AddressFamily == AddressFamily.InterNetworkV6 && l.DualMode, Certificate)).Distinct()]; // not null: bound
+        [.. _listeners.Select(l => RelayUrl.Of((IPEndPoint)l.LocalEndPoint!, l.AddressFamily == AddressFamily.InterNetworkV6 && l.DualMode, Certificate)).Distinct()]; // the listeners are bound
 
     /// <summary>The UDP port of the STUN service, or null if it is disabled.</summary>
     public int? AddressPort => _stunServices.Count > 0 ? _stunServices[0].Port : null;
@@ -191,7 +194,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
             listener.Listen();
         }
 
-        EndPoints = [.. _listeners.Select(static l => (IPEndPoint)l.LocalEndPoint!)]; // not null: bound
+        EndPoints = [.. _listeners.Select(static l => (IPEndPoint)l.LocalEndPoint!)]; // never null for a bound socket
         if (_options.AddressPort is not { } port)
             return;
         var addresses = _options.Listen.Select(static e => e.Address).Distinct().ToArray();
@@ -237,7 +240,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         IPAddress address;
         try
         {
-            address = ((IPEndPoint)socket.RemoteEndPoint!).Address; // not null: connected
+            address = ((IPEndPoint)socket.RemoteEndPoint!).Address; // never null for a connected socket
             address = address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
             socket.NoDelay = true;
         }

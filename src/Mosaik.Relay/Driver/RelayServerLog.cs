@@ -4,7 +4,7 @@ using Mosaik.Relay.Protocol;
 
 namespace Mosaik.Relay.Driver;
 
-/// <summary>Log messages of relays, event ids 6100–6199.</summary>
+/// <summary>The relay server's log messages, with event ids 6100–6199.</summary>
 internal static partial class RelayServerLog
 {
     [LoggerMessage(6101, LogLevel.Debug, "The relay is listening on {EndPoint}", EventName = "Listens")]

@@ -8,7 +8,7 @@ namespace Mosaik.Relay.Driver;
 /// <summary>Validates relay options, and reports configuration errors with a suggested fix.</summary>
 internal static class RelayServerValidator
 {
-    // At a lower rate, a single batch would pause reading for longer than a node waits for a response.
+    // With a lower rate limit, a single large frame would make the relay pause reading for so long that the client times out.
     private const int MinBytesPerSecond = 64 * 1024;
 
     /// <summary>Performs the checks that need no socket or file.</summary>

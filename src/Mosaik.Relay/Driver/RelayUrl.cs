@@ -16,7 +16,7 @@ internal static class RelayUrl
     /// <summary>Returns a relay's base URL, using the host name in its certificate if there is one.</summary>
     /// <param name="endPoint">The endpoint on which the relay listens.</param>
     /// <param name="isDualStack">Whether the IPv6 socket also accepts IPv4.</param>
-    /// <param name="certificate">Its certificate; null for plain HTTP.</param>
+    /// <param name="certificate">The relay's certificate; null for plain HTTP.</param>
     public static Uri Of(IPEndPoint endPoint, bool isDualStack, RelayCertificate? certificate)
     {
         var isWildcard = endPoint.Address.Equals(IPAddress.Any) || endPoint.Address.Equals(IPAddress.IPv6Any);
@@ -38,7 +38,8 @@ internal static class RelayUrl
     private static bool IsSecure(Uri relay) => relay.Scheme != Uri.UriSchemeHttp && relay.Scheme != Uri.UriSchemeWs;
 
     /// <summary>
-    /// Replaces the scheme and path. Also strips a trailing dot from the host: it is valid in DNS but would not match a certificate.
+    /// Replaces the scheme and path. Also removes a trailing dot from the host name, because such a name is valid in DNS but does not match
+    /// a certificate.
     /// </summary>
     private static Uri Of(Uri relay, string scheme, string path) =>
         new UriBuilder(scheme, relay.IdnHost.TrimEnd('.'), relay.IsDefaultPort ? -1 : relay.Port, path).Uri;

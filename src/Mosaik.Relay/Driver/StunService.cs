@@ -19,7 +19,7 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
     private readonly ILogger _logger;
     private long _answered;
 
-    /// <summary>Binds the socket, and answers until it is disposed.</summary>
+    /// <summary>Binds the socket and starts answering requests.</summary>
     /// <param name="endPoint">The endpoint to bind.</param>
     /// <param name="all">All STUN endpoints of the relay.</param>
     /// <param name="logger">Logs a socket failure.</param>
@@ -28,7 +28,7 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
     {
         _logger = logger;
         var (local, isDual) = Sockets.Choose(endPoint, all);
-        _socket = UdpSocketDriver.Open(local, isDual, NullLogger.Instance); // short answers need no large buffers
+        _socket = UdpSocketDriver.Open(local, isDual, NullLogger.Instance); // no logger: buffer size warnings do not matter for STUN
         _socket.Start(this);
     }
 

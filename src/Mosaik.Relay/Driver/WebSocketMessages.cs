@@ -7,7 +7,10 @@ namespace Mosaik.Relay.Driver;
 /// <summary>Sends and receives relay frames, one per binary WebSocket message.</summary>
 internal static class WebSocketMessages
 {
-    /// <summary>A longer message closes the connection. Below this limit, an oversized frame is drained and treated as malformed.</summary>
+    /// <summary>
+    /// A WebSocket message above this size closes the connection. A smaller message that exceeds the frame size limit is discarded and
+    /// counts as a malformed frame.
+    /// </summary>
     private const int MaxMessage = 1 << 20;
 
     // Fits one QUIC datagram plus the frame header.
@@ -70,7 +73,7 @@ internal static class WebSocketMessages
 
     private static byte[] Grow(byte[] buffer)
     {
-        // One byte more than the longest frame shows that a message is too long.
+        // Allow one byte more than the maximum frame size, in order to detect oversized messages.
         var larger = ArrayPool<byte>.Shared.Rent(Math.Min(4 * buffer.Length, RelayFrame.MaxLength + 1));
         buffer.CopyTo(larger, 0);
         ArrayPool<byte>.Shared.Return(buffer);

@@ -1,7 +1,8 @@
 namespace Mosaik.Relay.Protocol;
 
 /// <summary>
-/// The transport of a <see cref="RelayServerClient"/>. Its methods run under the core's lock, so they must not block or call the core.
+/// The network connection of a <see cref="RelayServerClient"/>. <see cref="RelayServerCore"/> calls these methods under its lock, so they
+/// must not block or call back into it.
 /// </summary>
 internal interface IRelayConnection
 {

@@ -51,7 +51,8 @@ internal sealed class RelayAdmission(int max, int maxPerAddress)
         Span<byte> bytes = stackalloc byte[16];
         bytes.Clear();
         address.TryWriteBytes(bytes, out var length);
-        // The keys cannot collide: only IPv6 prefixes that embed IPv4 addresses start with 32 zero bits.
+        // IPv4 keys start with 32 zero bits. They cannot collide with IPv6 keys, because such an IPv6 prefix is used only for embedded IPv4
+        // addresses.
         return length == 4 ? BinaryPrimitives.ReadUInt32BigEndian(bytes) : BinaryPrimitives.ReadUInt64BigEndian(bytes);
     }
 }

@@ -32,7 +32,8 @@ internal static class RelayAuthentication
     }
 
     /// <summary>
-    /// Derives the message to sign. Signing the raw challenge would give a malicious relay signatures over bytes of its choice.
+    /// Hashes a challenge into the message to sign. If the client signed the raw challenge, a malicious relay could obtain signatures for
+    /// arbitrary data.
     /// </summary>
     public static void DeriveMessage(ReadOnlySpan<byte> challenge, Span<byte> message)
     {

@@ -4,10 +4,10 @@ namespace Mosaik.Relay.Protocol;
 
 /// <summary>The state machine of a node's connection to a relay: reconnection, failure detection and the send queue.</summary>
 /// <remarks>
-/// <para>The phases cycle through Waiting, Opening and Open. After a failure, the next attempt waits a random backoff whose ceiling doubles
-/// from 10 ms to 16 s. A connection that lasts 30 s resets the backoff.</para> <para>The client pings on connect, after 15 s without input,
-/// and when the network changes. The connection is considered lost if no frame arrives within 5 s of a ping, or if a write blocks for 10
-/// s.</para>
+/// <para>The phases cycle through Waiting, Opening and Open. After a failure, the client retries after a random delay, with exponential
+/// backoff from 10 ms to 16 s. A connection that lasts 30 s resets the backoff.</para> <para>The client sends a ping on connecting, after
+/// receiving nothing for 15 s, and when the network changes. The connection is considered lost if no frame arrives within 5 s of a ping, or
+/// if a write blocks for 10 s.</para>
 /// </remarks>
 internal sealed class RelayClientCore
 {
@@ -16,7 +16,7 @@ internal sealed class RelayClientCore
 
     public const int MaxQueuedDatagrams = 256;
 
-    /// <summary>Datagrams that are queued for longer are dropped.</summary>
+    /// <summary>The maximum time that a datagram stays queued before it is dropped.</summary>
     public static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(3);
 
     private const int MaxQueuedBytes = 4 << 20;
@@ -41,7 +41,7 @@ internal sealed class RelayClientCore
     private TimeSpan _restartDeadline;
     private int _failures;
 
-    /// <summary>The first attempt is due immediately.</summary>
+    /// <summary>Creates the state machine. The first connection attempt is due immediately.</summary>
     public RelayClientCore(RandomSource random, TimeSpan now)
     {
         _random = random;
@@ -141,8 +141,8 @@ internal sealed class RelayClientCore
     }
 
     /// <summary>
-    /// Pings or reconnects immediately after the host's addresses change: the connection may have failed silently, or the relay may have
-    /// become reachable. This also applies after a rejection, which may have come from a proxy in the previous network.
+    /// Pings or reconnects immediately after the host's addresses change, because the connection may have failed silently or the relay may
+    /// have become reachable. A rejected client also reconnects, because the rejection may have come from a proxy in the previous network.
     /// </summary>
     public void OnNetworkChanged(TimeSpan now)
     {
@@ -162,7 +162,7 @@ internal sealed class RelayClientCore
     }
 
     /// <summary>Queues datagrams and takes ownership of the message.</summary>
-    /// <returns>False if they were dropped.</returns>
+    /// <returns>False if the datagrams were dropped.</returns>
     public bool TrySend(RelayMessage message, int datagrams, TimeSpan now)
     {
         if (_phase is not (Phase.Closing or Phase.Closed) && State is not RelayClientState.Refused)

@@ -2,16 +2,16 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>The client's part of the authentication (docs/protocol/relay.md#authentication).</summary>
-/// <param name="key">The key of the node.</param>
+/// <summary>The client side of the relay authentication handshake (docs/protocol/relay.md#authentication).</summary>
+/// <param name="key">The node's identity key.</param>
 internal sealed class RelayClientHandshake(Ed25519SigningKey key)
 {
     private bool _isChallenged;
 
-    /// <summary>Whether the relay admitted the node; null until it has decided.</summary>
+    /// <summary>Whether the relay admitted the node; null until the relay has responded.</summary>
     public bool? IsAdmitted { get; private set; }
 
-    /// <summary>The relay's reason for the rejection, or a description of its protocol violation.</summary>
+    /// <summary>Why the handshake failed: the reason that the relay gave, or the protocol violation that the relay committed.</summary>
     public string? Problem { get; private set; }
 
     /// <summary>Handles a message from the relay.</summary>

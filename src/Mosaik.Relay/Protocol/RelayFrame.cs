@@ -44,8 +44,8 @@ internal readonly ref struct RelayFrame
     public RelayFrameType Type { get; }
 
     /// <summary>
-    /// The id of the datagrams' destination or source, of the authenticating client, or of the disconnected node; empty in other frames. Do
-    /// not trust it: only the QUIC handshake authenticates a peer.
+    /// A node id, whose meaning depends on the frame type: the destination or source of datagrams, the authenticating client, or the node
+    /// that disconnected. Empty in other frames. Do not trust the id, because only the QUIC handshake authenticates a peer.
     /// </summary>
     public ReadOnlySpan<byte> Id { get; }
 

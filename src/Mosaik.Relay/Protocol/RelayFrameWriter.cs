@@ -52,8 +52,10 @@ internal static class RelayFrameWriter
     /// <summary>Writes datagrams from a client to its relay.</summary>
     /// <param name="buffer">The output buffer, at least <see cref="DatagramsOverhead"/> bytes longer than the datagrams.</param>
     /// <param name="destination">The id of the destination node.</param>
-    /// <param name="ecn">Their ECN bits.</param>
-    /// <param name="segmentSize">The length of every datagram except the last. For a single datagram, 0 or at least its length.</param>
+    /// <param name="ecn">The ECN bits of the datagrams.</param>
+    /// <param name="segmentSize">
+    /// The length of every datagram except the last. Zero, or a value of at least the total length, means a single datagram.
+    /// </param>
     /// <param name="datagrams">The datagrams; at most <see cref="RelayFrame.MaxDatagramBytes"/> bytes, and not empty.</param>
     /// <returns>The length of the frame.</returns>
     public static int Datagrams(Span<byte> buffer, ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)

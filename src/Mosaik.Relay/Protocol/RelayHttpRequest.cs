@@ -29,7 +29,8 @@ internal sealed class RelayHttpRequest
     public string Query { get; }
 
     /// <summary>
-    /// Whether the connection must close after this request: it uses HTTP/1.0, asks to close, or has a body, which the relay never reads.
+    /// Whether the connection must close after this request. This is true if the request uses HTTP/1.0, has <c>Connection: close</c>, or
+    /// has a body (the relay never reads request bodies).
     /// </summary>
     public bool ClosesConnection =>
         _isHttp10 || HasToken("Connection", "close") || this["Transfer-Encoding"].Length > 0 || this["Content-Length"] is not ("" or "0");

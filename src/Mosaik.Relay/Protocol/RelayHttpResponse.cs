@@ -12,7 +12,7 @@ internal sealed record RelayHttpResponse(string Status, string? Body = "", param
     /// <summary>The negotiated WebSocket subprotocol, or null if the connection is not upgraded.</summary>
     public string? Protocol { get; init; }
 
-    /// <summary>Whether a node is refused because of its token.</summary>
+    /// <summary>Whether the request was rejected because its access token is wrong or missing.</summary>
     public bool IsWrongToken { get; init; }
 
     /// <summary>Serializes the response.</summary>

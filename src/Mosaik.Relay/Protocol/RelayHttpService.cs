@@ -70,7 +70,10 @@ internal sealed class RelayHttpService(string? accessToken, int? addressPort, Fu
     /// <summary>Whether a version of the protocol has <see cref="RelayFrameType.Status"/>.</summary>
     public static bool SupportsStatus(string protocol) => protocol == ProtocolV2;
 
-    /// <summary>Checks the access token in the Authorization header or, for browsers (which cannot set it), in the query string.</summary>
+    /// <summary>
+    /// Checks the access token in the Authorization header. Browsers cannot set that header on a WebSocket, so the query string is also
+    /// accepted.
+    /// </summary>
     private bool IsAllowed(RelayHttpRequest request)
     {
         if (accessToken is null)

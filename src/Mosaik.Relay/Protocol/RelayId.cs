@@ -12,7 +12,7 @@ internal readonly record struct RelayId(UInt128 First, UInt128 Second)
     /// <summary>Writes the 32 bytes.</summary>
     public void CopyTo(Span<byte> to) => MemoryMarshal.Write(to, this);
 
-    /// <summary>64 hexadecimal digits.</summary>
+    /// <summary>Returns the id as 64 hexadecimal digits.</summary>
     public override string ToString()
     {
         Span<byte> bytes = stackalloc byte[RelayFrame.IdLength];

@@ -2,14 +2,17 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>The write order and failure detection of an open relay connection. Both the client and the server use this class.</summary>
+/// <summary>
+/// Chooses the next frame to write on an open relay connection, and detects connection failures with pings and write timeouts. Both the
+/// client and the server use this class.
+/// </summary>
 /// <param name="datagrams">The queue of outgoing datagrams.</param>
 /// <param name="random">Generates ping payloads.</param>
 /// <param name="pingAfterIdle">How long the peer may be idle before it is pinged.</param>
 /// <param name="writeTimeout">How long a write may block.</param>
 internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, TimeSpan pingAfterIdle, TimeSpan writeTimeout)
 {
-    // Bounds the queue of pongs and notifications. A peer that pings faster than it reads loses pongs.
+    // The capacity of the control frame queue. If a peer sends pings faster than it reads the pongs, the excess pongs are dropped.
     private const int MaxControl = 16;
 
     private const int MaxMalformed = 16;

@@ -3,7 +3,10 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>A frame in a pooled buffer. It has one owner at a time, which must transfer or release it.</summary>
+/// <summary>
+/// A relay frame in a pooled buffer. A message has one owner at a time. The owner must either pass the message on or call
+/// <see cref="Release"/>.
+/// </summary>
 /// <param name="Buffer">The buffer.</param>
 /// <param name="Length">The length of the frame.</param>
 internal readonly record struct RelayMessage(byte[] Buffer, int Length)
@@ -20,7 +23,7 @@ internal readonly record struct RelayMessage(byte[] Buffer, int Length)
         return new RelayMessage(buffer, frame.Length);
     }
 
-    /// <summary>A message that holds datagrams from a client (<see cref="RelayFrameWriter.Datagrams"/>).</summary>
+    /// <summary>Creates a client-to-relay datagram frame in a pooled buffer (see <see cref="RelayFrameWriter.Datagrams"/>).</summary>
     public static RelayMessage OfDatagrams(ReadOnlySpan<byte> destination, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams)
     {
         var buffer = ArrayPool<byte>.Shared.Rent(datagrams.Length + RelayFrameWriter.DatagramsOverhead);

@@ -2,8 +2,8 @@ namespace Mosaik.Relay.Protocol;
 
 /// <summary>A bounded queue of outgoing datagrams. When it is full, new datagrams are dropped, and QUIC retransmits their data.</summary>
 /// <param name="maxDatagrams">The maximum number of queued datagrams.</param>
-/// <param name="maxBytes">The maximum total size of their buffers.</param>
-/// <param name="maxAge">Datagrams that are queued for longer are dropped as stale.</param>
+/// <param name="maxBytes">The maximum total size of the queued buffers.</param>
+/// <param name="maxAge">The maximum time that a datagram stays queued before it is dropped.</param>
 /// <param name="budget">The memory limit shared by all queues of a relay.</param>
 internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan maxAge, RelayBudget? budget = null)
 {

@@ -5,7 +5,7 @@ namespace Mosaik.Relay.Protocol;
 /// <summary>The relay's state for one authenticated connection.</summary>
 internal sealed class RelayServerClient
 {
-    // More than a round trip of data for most nodes. The excess is dropped, which makes QUIC reduce its rate.
+    // For most nodes, this exceeds the data sent in one round trip. Further datagrams are dropped, which makes the QUIC sender slow down.
     private const int MaxQueuedDatagrams = 512;
     private const int MaxQueuedBytes = 4 << 20;
 
@@ -56,7 +56,8 @@ internal sealed class RelayServerClient
     internal bool IsRateLimitReported { get; set; }
 
     /// <summary>
-    /// The nodes that this client has sent datagrams to. They are notified when it disconnects, so that they can stop sending.
+    /// The nodes that this client has sent datagrams to. These nodes are notified when the client disconnects, so that they stop sending to
+    /// the client.
     /// </summary>
     internal HashSet<RelayId> Recipients { get; } = [];
 

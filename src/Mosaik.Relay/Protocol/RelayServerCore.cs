@@ -4,8 +4,9 @@ namespace Mosaik.Relay.Protocol;
 
 /// <summary>Forwards datagrams between a relay's authenticated clients by node id, and detects dead connections.</summary>
 /// <remarks>
-/// If several connections have the same id, the newest receives its datagrams. The others are notified, stay connected and can still send.
-/// When the newest closes, the previous one takes over. Datagrams for nodes that are not connected are dropped.
+/// If several connections have the same node id, datagrams for that id go to the newest connection. The older connections are notified, but
+/// stay open and can still send. When the newest connection closes, the previous connection takes over. Datagrams for nodes that are not
+/// connected are dropped.
 /// </remarks>
 /// <param name="random">Generates ping payloads and ping jitter.</param>
 /// <param name="maxQueuedBytes">The limit for all send queues together.</param>
@@ -35,7 +36,8 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
     public TimeSpan NextTimeout => _clients.Count == 0 ? TimeSpan.MaxValue : _nextCheckAt;
 
     /// <summary>
-    /// Registers a client and queues the authentication confirmation as its first frame, so a confirmed client is already reachable.
+    /// Registers a client and queues its authentication confirmation. Doing both together guarantees that the client is reachable by the
+    /// time it receives the confirmation.
     /// </summary>
     /// <param name="id">The authenticated node id.</param>
     /// <param name="supportsStatus">Whether the client uses protocol version 2.</param>
@@ -156,7 +158,10 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
         }
     }
 
-    /// <summary>Notifies the recipients of a node that has stopped or switched relays, so that they need not wait for a timeout.</summary>
+    /// <summary>
+    /// Reports a client's disconnection to the nodes that the client has sent datagrams to, so that these nodes do not have to wait for a
+    /// timeout.
+    /// </summary>
     private void SendEndpointGone(RelayServerClient client)
     {
         Span<byte> id = stackalloc byte[RelayFrame.IdLength];

@@ -2,7 +2,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Relay.Protocol;
 
-/// <summary>The relay's part of the authentication (docs/protocol/relay.md#authentication).</summary>
+/// <summary>The server side of the relay authentication handshake (docs/protocol/relay.md#authentication).</summary>
 internal sealed class RelayServerHandshake
 {
     private readonly byte[] _challenge = new byte[RelayFrame.ChallengeLength];

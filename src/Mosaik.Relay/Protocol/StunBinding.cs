@@ -26,7 +26,7 @@ internal static class StunBinding
     private const byte FamilyV4 = 1, FamilyV6 = 2;
     private const uint Cookie = 0x2112a442;
 
-    /// <summary>Whether a datagram is a STUN message: no QUIC packet begins with two zero bits.</summary>
+    /// <summary>Whether a datagram is a STUN message. STUN messages start with two zero bits, which QUIC packets never do.</summary>
     public static bool IsMessage(ReadOnlySpan<byte> datagram) =>
         datagram.Length >= HeaderLength && datagram[0] < 0x40 && BinaryPrimitives.ReadUInt32BigEndian(datagram[4..]) == Cookie
         && BinaryPrimitives.ReadUInt16BigEndian(datagram[2..]) == datagram.Length - HeaderLength && datagram.Length % 4 == 0;
@@ -71,7 +71,7 @@ internal static class StunBinding
         return count == 0 ? WriteResponse(buffer, transactionId, source) : WriteError(buffer, transactionId, unknown[..count]);
     }
 
-    // USERNAME, MESSAGE-INTEGRITY and its successor, REALM, NONCE, PASSWORD-ALGORITHM, USERHASH.
+    // USERNAME, MESSAGE-INTEGRITY, REALM, NONCE, MESSAGE-INTEGRITY-SHA256, PASSWORD-ALGORITHM and USERHASH.
     private static bool IsCredentialAttribute(ushort type) => type is 0x0006 or 0x0008 or 0x0014 or 0x0015 or 0x001c or 0x001d or 0x001e;
 
     private static int WriteError(Span<byte> buffer, ReadOnlySpan<byte> transactionId, ReadOnlySpan<ushort> unknown)
@@ -81,7 +81,7 @@ internal static class StunBinding
         var unknownAttributes = errorCode[(AttributeHeaderLength + ReasonLength)..];
         BinaryPrimitives.WriteUInt16BigEndian(errorCode, ErrorCode);
         BinaryPrimitives.WriteUInt16BigEndian(errorCode[2..], ReasonLength);
-        BinaryPrimitives.WriteUInt32BigEndian(errorCode[4..], (4 << 8) | 20); // class and number
+        BinaryPrimitives.WriteUInt32BigEndian(errorCode[4..], (4 << 8) | 20); // error 420: class 4, number 20
         reason.CopyTo(errorCode[8..]);
         BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes, UnknownAttributes);
         BinaryPrimitives.WriteUInt16BigEndian(unknownAttributes[2..], (ushort)(2 * unknown.Length));
@@ -161,7 +161,8 @@ internal static class StunBinding
     }
 
     /// <summary>
-    /// XORs the address with the magic cookie and the transaction id that follows it, because some NATs rewrite addresses in payloads.
+    /// XORs the address with the header's magic cookie and transaction id. STUN obfuscates the address because some NATs rewrite addresses
+    /// that they find in payloads.
     /// </summary>
     private static void Mask(Span<byte> address, ReadOnlySpan<byte> message)
     {

@@ -1,6 +1,9 @@
 namespace Mosaik.Waiting;
 
-/// <summary>Replaces <see cref="TaskScheduler.Default"/> for a node's tasks, and marks them as <see cref="NodeWork"/>.</summary>
+/// <summary>
+/// Schedules a node's internal tasks on the thread pool, in place of <see cref="TaskScheduler.Default"/>. The tasks are marked as
+/// <see cref="NodeWork"/>, so they move to a dedicated thread if the pool is starved.
+/// </summary>
 internal sealed class NodeScheduler : TaskScheduler
 {
     public static NodeScheduler Instance { get; } = new();

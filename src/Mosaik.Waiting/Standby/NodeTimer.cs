@@ -1,12 +1,15 @@
 namespace Mosaik.Waiting;
 
-/// <summary>A system-clock timer whose callback runs as <see cref="NodeWork"/>, so it also fires while the thread pool is starved.</summary>
+/// <summary>
+/// A system-clock timer that fires even while the thread pool is starved. The callback is marked as <see cref="NodeWork"/>, so it moves to
+/// a dedicated thread during starvation.
+/// </summary>
 internal sealed class NodeTimer : ITimer, IThreadPoolWorkItem
 {
     private readonly TimerCallback _callback;
     private readonly object? _state;
     private readonly NodeWorkItem _item = new();
-    private readonly TimerThread.Entry _entry; // also the lock of the fields below
+    private readonly TimerThread.Entry _entry; // also serves as the lock for the fields below
     private TimeSpan _period;
     private volatile bool _isDisposed;
 

@@ -1,8 +1,9 @@
 namespace Mosaik.Waiting;
 
 /// <summary>
-/// A reusable slot for one piece of node work in the thread pool's queue. Work cannot be removed from that queue, so the queue holds
-/// this slot instead, and whichever thread empties the slot first runs the work.
+/// A reusable slot that holds one of a node's internal work items. If the thread pool is starved, the work must move to the dedicated
+/// <see cref="StandbyThread"/>, but items cannot be removed from the pool's queue. The slot is therefore queued instead of the work, and
+/// can be in both queues at once. The first thread that takes the work out of the slot runs it.
 /// </summary>
 internal sealed class NodeWorkItem : IThreadPoolWorkItem
 {
@@ -12,7 +13,10 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
     private int _postsSeen;
     private int _checks;
 
-    /// <summary>Queues work. If the slot is still occupied, it must hold the same work, which then runs once.</summary>
+    /// <summary>
+    /// Stores work in the slot and queues the slot. While the slot is occupied, only the same work may be posted again, and it still runs
+    /// only once.
+    /// </summary>
     public void Post(IThreadPoolWorkItem work, bool preferLocal)
     {
         if (Interlocked.Exchange(ref _work, work) is not null)
@@ -33,14 +37,15 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
     public void Execute() => Interlocked.Exchange(ref _work, null)?.Execute();
 
     /// <summary>
-    /// Called by <see cref="StarvationMonitor"/>. Returns how many earlier checks found the same work waiting, or null to stop watching the
-    /// slot.
+    /// Called periodically by <see cref="StarvationMonitor"/>. Returns the number of check intervals for which the current work has been
+    /// waiting, or null if the monitor should stop watching the slot.
     /// </summary>
     public int? Check()
     {
         if (Volatile.Read(ref _work) is null)
         {
-            // A concurrent Post either sees the cleared flag and registers the slot again, or its work is seen here.
+            // Clear the flag, then check again. Either a concurrent Post sees the cleared flag and registers the slot with the monitor, or
+            // the second check sees the posted work.
             Interlocked.Exchange(ref _isWatched, 0);
             if (Volatile.Read(ref _work) is null || Interlocked.Exchange(ref _isWatched, 1) != 0)
                 return null;

@@ -1,21 +1,28 @@
 namespace Mosaik.Waiting;
 
-/// <summary>Runs the node work of the process while the thread pool is starved. The thread exits when it is no longer needed.</summary>
+/// <summary>
+/// A dedicated fallback thread that runs Mosaik's internal work (<see cref="NodeWork"/>) while the thread pool is starved. All nodes in the
+/// process share the thread, which exits when it is idle.
+/// </summary>
 /// <remarks>
-/// One thread runs all of the work, because the runtime queues a continuation to the pool if the awaited task completes on another thread
-/// while the continuation is being registered. Node work calls state machines, codecs and loggers, which may block, so a thread that
-/// does not return is replaced.
+/// <para>Only one thread takes work from the queue. With several threads, a task could complete on one thread while another thread is still
+/// registering a continuation on that task. The runtime would then queue the continuation to the starved thread pool.</para> <para>The work
+/// calls user-supplied state machines, codecs and loggers, which may block. If the thread blocks, a new thread takes over the queue.</para>
 /// </remarks>
 internal static class StandbyThread
 {
     private const int MaxThreads = 64;
 
-    /// <summary>A thread that is not in a managed wait is probably compiling or preempted, so it gets this many checks before it is replaced.</summary>
+    /// <summary>
+    /// The number of <see cref="ReplaceIfBlocked"/> calls to wait before replacing a thread that makes no progress but is not in a managed
+    /// wait. Such a thread is probably only JIT-compiling or preempted.
+    /// </summary>
     private const int ChecksWhileRunning = 20;
 
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
-    // Also the lock of all other fields. Every entry is a wait, a timer or a task of a node, which bounds the queue.
+    // Also serves as the lock for the other fields. The queue needs no capacity limit, because its size is bounded by the nodes' pending
+    // awaits, timers and tasks.
     private static readonly Queue<IThreadPoolWorkItem> Work = new();
     private static Thread? Owner;
     private static int Threads;
@@ -52,7 +59,10 @@ internal static class StandbyThread
         StarvationMonitor.EnsureRunning();
     }
 
-    /// <summary>Gives the queue to a new thread if the current one has been stuck in the same work since an earlier call.</summary>
+    /// <summary>
+    /// Called periodically. Starts a replacement thread if work is queued and the current thread has been running the same work item for
+    /// too long.
+    /// </summary>
     public static void ReplaceIfBlocked()
     {
         lock (Work)
@@ -76,7 +86,7 @@ internal static class StandbyThread
         IsStandby = true;
         while (TryRunNext())
         {
-            // Each piece of work has its own stack frame, so that an idle thread keeps nothing alive.
+            // TryRunNext is a separate method, so that an idle thread's stack holds no reference to the last work item.
         }
     }
 

@@ -2,20 +2,29 @@ using System.Collections.Concurrent;
 
 namespace Mosaik.Waiting;
 
-/// <summary>Detects that the thread pool does not run node work, and moves that work to the <see cref="StandbyThread"/>.</summary>
+/// <summary>
+/// Detects thread pool starvation, and moves Mosaik's internal work (<see cref="NodeWork"/>) to the dedicated <see cref="StandbyThread"/>
+/// until the pool recovers.
+/// </summary>
 /// <remarks>
-/// The monitor runs on the <see cref="TimerThread"/>, and only while node work is being queued. It holds the slots that were used within
-/// the last interval or are still waiting.
+/// Each work item is queued to the pool in a reusable slot (<see cref="NodeWorkItem"/>). The monitor checks at a fixed interval how long
+/// these slots have been waiting. The checks run on the <see cref="TimerThread"/> and stop when there is nothing to watch.
 /// </remarks>
 internal static class StarvationMonitor
 {
-    /// <summary>A pool that completes other work is only busy. Node work may then wait for this many intervals.</summary>
+    /// <summary>
+    /// The number of check intervals that work may wait while the pool is still completing other items. If the pool completes nothing, one
+    /// interval is enough to declare starvation.
+    /// </summary>
     private const int ChecksWhileBusy = 10;
 
-    /// <summary>Node work bypasses the pool until it has been working, or idle, for this many intervals.</summary>
+    /// <summary>The number of checks that must find the pool making progress or idle before work is queued to the pool again.</summary>
     private const int ChecksWhileStarved = 40;
 
-    /// <summary>A probe that has waited for this many intervals is reported. Counting intervals leaves out pauses of the whole process.</summary>
+    /// <summary>
+    /// The number of check intervals that a test item may wait in the pool's queue before <see cref="Stalled"/> is raised. Checks are
+    /// counted instead of elapsed time, so that a pause of the whole process is not reported as starvation.
+    /// </summary>
     private const int ChecksUntilReport = 200;
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(25);
@@ -28,16 +37,18 @@ internal static class StarvationMonitor
     private static bool IsProbeQueued;
     private static int ProbeChecks;
 
-    /// <summary>Raised on the standby thread when work has waited for the pool for <see cref="StallTime"/>.</summary>
+    /// <summary>Raised on the standby thread when a work item has been in the thread pool's queue for <see cref="StallTime"/>.</summary>
     public static event EventHandler? Stalled;
 
-    /// <summary>How long work must wait for the pool before <see cref="Stalled"/> is raised.</summary>
+    /// <summary>How long a work item must stay in the thread pool's queue before <see cref="Stalled"/> is raised.</summary>
     public static TimeSpan StallTime => Interval * ChecksUntilReport;
 
-    /// <summary>Whether node work currently bypasses the thread pool.</summary>
+    /// <summary>Whether the thread pool is considered starved, in which case internal work goes directly to the standby thread.</summary>
     public static bool IsStarved => Volatile.Read(ref StarvedChecksLeft) > 0;
 
-    /// <summary>Watches a slot that was queued to the pool, until the slot is found empty.</summary>
+    /// <summary>
+    /// Starts watching a slot that was queued to the pool. The slot is watched until a check finds that its work has been taken.
+    /// </summary>
     public static void Watch(NodeWorkItem item)
     {
         Added.Enqueue(item);
@@ -70,7 +81,10 @@ internal static class StarvationMonitor
             EnsureRunning();
     }
 
-    /// <summary>Measures how long the application's work waits, which the node's own work no longer shows once it bypasses the pool.</summary>
+    /// <summary>
+    /// Queues a test item to measure the thread pool's delay during starvation. Internal work cannot be used for this measurement, because
+    /// it bypasses the pool.
+    /// </summary>
     private static void ProbePool()
     {
         if (Volatile.Read(ref IsProbeQueued))
@@ -85,7 +99,7 @@ internal static class StarvationMonitor
         }
     }
 
-    /// <summary>Drops the empty slots, and returns the number of intervals for which the oldest work has waited.</summary>
+    /// <summary>Stops watching empty slots, and returns the longest wait of the remaining slots, in check intervals.</summary>
     private static int CheckSlots()
     {
         for (var count = Added.Count; count > 0 && Added.TryDequeue(out var item); count--)
@@ -101,7 +115,9 @@ internal static class StarvationMonitor
         return oldest;
     }
 
-    /// <summary>Handlers call loggers, which must not block the timer thread.</summary>
+    /// <summary>
+    /// Raises <see cref="Stalled"/> on the standby thread, because the handlers call loggers, which could block the timer thread.
+    /// </summary>
     private sealed class Report : IThreadPoolWorkItem
     {
         public void Execute() => Stalled?.Invoke(null, EventArgs.Empty);

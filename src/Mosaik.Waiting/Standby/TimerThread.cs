@@ -9,7 +9,7 @@ internal static class TimerThread
     private static readonly TimeSpan MaxSleep = TimeSpan.FromHours(1);
     private static readonly long Epoch = TimeProvider.System.GetTimestamp();
 
-    // A binary min-heap of the scheduled entries, and the lock of all state.
+    // A binary min-heap of the scheduled entries. Also serves as the lock for all state.
     private static readonly List<Entry> Heap = [];
     private static bool IsStarted;
     private static TimeSpan WakesAt;
@@ -73,7 +73,8 @@ internal static class TimerThread
         {
             for (var now = Now; Heap.Count == 0 || Heap[0].Due > now; now = Now)
             {
-                // The thread keeps a wake-up whose entry was cancelled. Otherwise each of many short waits with a timeout would wake it.
+                // Keep the planned wake-up time even if its entry was cancelled. Schedule wakes this thread only for an earlier due time,
+                // so timeouts that are repeatedly set and cancelled do not each cause a wake-up.
                 var next = Heap.Count > 0 && Heap[0].Due - now < MaxSleep ? Heap[0].Due : now + MaxSleep;
                 WakesAt = WakesAt > now && WakesAt < next ? WakesAt : next;
                 Monitor.Wait(Heap, (int)Math.Ceiling((WakesAt - now).TotalMilliseconds));
@@ -85,7 +86,7 @@ internal static class TimerThread
         }
     }
 
-    /// <summary>Puts an entry into the heap, starting at a vacant index and moving up or down.</summary>
+    /// <summary>Inserts an entry at a vacant heap index, and sifts the entry up or down to restore the heap order.</summary>
     private static void Place(Entry entry, int index)
     {
         while (index > 0 && Heap[(index - 1) / 2].Due > entry.Due)

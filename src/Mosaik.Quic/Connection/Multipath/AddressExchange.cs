@@ -6,7 +6,8 @@ namespace Mosaik.Quic.Connection.Multipath;
 
 /// <summary>
 /// Exchanges candidate addresses for NAT traversal (docs/protocol/paths.md#hole-punching). A server advertises its addresses with
-/// ADD_ADDRESS and REMOVE_ADDRESS. A client sends its addresses in rounds of REACH_OUT, which ask the server to probe them.
+/// ADD_ADDRESS and REMOVE_ADDRESS frames. In each hole-punching round, a client sends one REACH_OUT frame per address, which asks the
+/// server to probe that address.
 /// </summary>
 /// <param name="isClient">Whether this side is the client.</param>
 /// <param name="peerLimit">The number of addresses that the peer accepts; 0 if it does not support NAT traversal.</param>
@@ -17,7 +18,10 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
 
     private const int MaxAdvertised = 8;
 
-    /// <summary>The address limit of iroh 0.97, whose servers have connection ids for only <see cref="OldIrohMaxProbes"/> probes.</summary>
+    /// <summary>
+    /// The address limit that iroh 0.97 (a Rust peer-to-peer library) advertises. Servers of that version run out of connection ids after
+    /// <see cref="OldIrohMaxProbes"/> probes.
+    /// </summary>
     private const int OldIrohLimit = 12;
 
     private const int OldIrohMaxProbes = 3;
@@ -31,7 +35,7 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     /// <summary>On a client, the addresses that the server has advertised.</summary>
     public IEnumerable<IPEndPoint> PeerAddresses => _peerAddresses.Select(static entry => entry.Address);
 
-    /// <summary>Whether frames wait to be written.</summary>
+    /// <summary>Whether frames are waiting to be sent.</summary>
     public bool HasPendingFrames => _advertised.Exists(static item => item.MustSend);
 
     private int Limit => Math.Min(peerLimit, isClient && peerLimit <= OldIrohLimit ? OldIrohMaxProbes : MaxAdvertised);
@@ -46,7 +50,10 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         return anyRemoved;
     }
 
-    /// <summary>Whether <paramref name="address"/> is another port of our public address (the first local address).</summary>
+    /// <summary>
+    /// Whether <paramref name="address"/> has our public IP address but a different port. The public address is the first entry in the
+    /// local address list.
+    /// </summary>
     public bool IsBehindSameNat(IPEndPoint address) => _localAddresses is [var first, _, ..] && first.Address.Equals(address.Address) && first.Port != address.Port;
 
     /// <summary>Starts a client's next REACH_OUT round and discards the previous round.</summary>
@@ -116,7 +123,8 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     }
 
     /// <summary>
-    /// Updates the advertisements. Unacknowledged removals count toward the peer's limit, because iroh closes a connection that exceeds it.
+    /// Updates the advertisements to match the local addresses. A removed address counts toward the peer's address limit until the removal
+    /// is acknowledged, because iroh closes the connection if the limit is exceeded.
     /// </summary>
     private void Announce()
     {
@@ -139,7 +147,8 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     }
 
     /// <summary>
-    /// Accepts only unicast addresses, and loopback only if we listen on it, so that a peer cannot direct our packets at local services.
+    /// Whether a peer's address may be probed. Only unicast addresses are accepted. Loopback addresses are accepted only if this endpoint
+    /// listens on loopback, so that a peer cannot direct our packets at local services.
     /// </summary>
     private bool IsValidCandidate(IPEndPoint target)
     {

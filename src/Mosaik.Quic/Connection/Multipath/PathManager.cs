@@ -10,12 +10,13 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// negotiated multipath.
 /// </summary>
 /// <remarks>
-/// <para>The active path carries all data; standby paths only carry responses and keep-alives. Each side selects its own active path.
-/// PATH_STATUS reports only local observations and never echoes the peer's status, which prevents a feedback loop.</para> <para>Only the
-/// client opens paths (to addresses that answered a probe) and chooses which to keep; otherwise each side could abandon the path that the
-/// other kept. It keeps one direct path, plus the relayed path as a backup. The server abandons only a direct path that has long been
-/// silent, because iroh stays on a path while it receives there, even if everything it sends is lost.</para> <para>Frame and timer handlers
-/// only record state. <see cref="Update"/> acts on that state before anything is sent.</para>
+/// <para>The active path carries all data. The other paths are on standby and carry only responses and keep-alives. Each side selects its
+/// own active path. To prevent a feedback loop, PATH_STATUS frames report only local observations and never echo the peer's status.</para>
+/// <para>Only the client opens paths, and only to addresses that answered a probe. The client also decides which paths to keep, because two
+/// sides that decided independently could abandon each other's choice. The client keeps one direct path, plus the relayed path as a
+/// backup.</para> <para>The server abandons a path in one case: a direct path has received nothing for a long time. This is needed for iroh
+/// (Rust) clients, which keep using a path as long as they receive packets on it, even if all packets that they send are lost.</para>
+/// <para>Frame and timer handlers only record state. <see cref="Update"/> acts on that state before anything is sent.</para>
 /// </remarks>
 /// <param name="isClient">Whether this side is the client.</param>
 /// <param name="table">The path ids.</param>
@@ -27,7 +28,10 @@ internal sealed class PathManager(
     bool isClient, PathTable table, PathSearch search, Func<IPEndPoint, bool> isRelayed,
     Func<PathSlot, PathAddress, NumberedPath> newPath, ConnectionEvents events)
 {
-    /// <summary>The number of consecutive probe timeouts that make a path suspect. A single timeout is ordinary loss.</summary>
+    /// <summary>
+    /// The number of consecutive probe timeouts after which a path is marked as suspect (possibly failed). A single timeout usually
+    /// indicates only packet loss.
+    /// </summary>
     public const int SuspectProbeTimeouts = 2;
 
     /// <summary>A client abandons a path that has been suspect for this long, if another path is healthy.</summary>
@@ -109,7 +113,8 @@ internal sealed class PathManager(
                 search.Probe(now, address);
                 return null;
             default:
-                // The frame is redundant, or reports that the peer lacks ids, which are issued as early as possible anyway.
+                // Nothing to do: the frame is redundant, or it reports that the peer has run out of ids. New ids are always issued as early
+                // as possible.
                 return table.IsAllowed(frame.Path) ? null : QuicError.ProtocolViolation;
         }
     }
@@ -133,13 +138,13 @@ internal sealed class PathManager(
     }
 
     /// <summary>
-    /// Returns a challenge to send with a PATH_RESPONSE if this client lacks a direct path, because a NAT may map the server to a port that
-    /// it did not advertise.
+    /// Returns PATH_CHALLENGE data to send along with a PATH_RESPONSE, if this client has no direct path. This tests the address that the
+    /// server's probe came from, because a NAT may have assigned a port that the server did not advertise.
     /// </summary>
     public ulong? GetReverseChallenge(TimeSpan now, in PathAddress to) =>
         isClient && !isRelayed(to.Remote) && !HasHealthy(direct: true) ? search.Probes.GetReverseChallenge(now, to) : null;
 
-    /// <summary>Takes a probe that is due.</summary>
+    /// <summary>Dequeues the next probe that is due.</summary>
     public bool TryTakeProbe(TimeSpan now, out PathAddress to, out ulong data) => search.Probes.TryTake(now, out to, out data);
 
     /// <summary>Replaces the local addresses. If any was removed, all direct paths become suspect and are probed.</summary>
@@ -223,7 +228,9 @@ internal sealed class PathManager(
         slot.Ids.BeginUse();
     }
 
-    /// <summary>Handles an address that is reachable in both directions. Probing continues until a path to it is opened.</summary>
+    /// <summary>
+    /// Handles an address that answered a probe, by opening a path if one is needed. The address is probed until it has a path.
+    /// </summary>
     private void OnProbeAnswered(TimeSpan now, PathAddress address)
     {
         _reachableAddress = null;
@@ -267,8 +274,8 @@ internal sealed class PathManager(
     }
 
     /// <summary>
-    /// Also probes the other paths, which may be suspect because their ACKs used the silent path. PATH_ABANDON must not wait for their
-    /// timers.
+    /// Abandons a path that receives nothing, and probes the other paths immediately. They may be suspect only because their ACKs were sent
+    /// on the failed path, and waiting for their probe timers would delay PATH_ABANDON.
     /// </summary>
     private void AbandonSilent(TimeSpan now, PathSlot silent)
     {
@@ -289,7 +296,10 @@ internal sealed class PathManager(
             slot.Abandon(PathSlot.NotNeeded);
     }
 
-    /// <summary>Abandons all other paths, except the relayed backup of a direct path and the target of a requested migration.</summary>
+    /// <summary>
+    /// Abandons all paths except <paramref name="kept"/> and the target of a requested migration. If <paramref name="kept"/> is direct, the
+    /// relayed path also stays open as a backup.
+    /// </summary>
     private void KeepOnly(PathSlot kept)
     {
         var isDirect = !IsRelayed(kept.Path!);  // the slot is open

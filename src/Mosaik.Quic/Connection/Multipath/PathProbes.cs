@@ -7,8 +7,8 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// probes get through once both sides have sent one.
 /// </summary>
 /// <remarks>
-/// An address is probed <see cref="MaxTries"/> times: immediately, after 33 ms, and then at intervals that double up to 2 s. The peer
-/// chooses the addresses, so their number and the packet rate are limited.
+/// Each address is probed <see cref="MaxTries"/> times: immediately, after 33 ms, and then at intervals that double up to 2 s. The
+/// addresses come from an untrusted peer, so both the number of addresses and the packet rate are limited.
 /// </remarks>
 internal sealed class PathProbes(RandomSource random)
 {
@@ -53,7 +53,7 @@ internal sealed class PathProbes(RandomSource random)
         return probe.Data;
     }
 
-    /// <summary>Takes a challenge that is due.</summary>
+    /// <summary>Dequeues the next challenge that is due.</summary>
     public bool TryTake(TimeSpan now, out PathAddress to, out ulong data)
     {
         for (var i = 0; i < _probes.Count; i++)
@@ -82,7 +82,7 @@ internal sealed class PathProbes(RandomSource random)
         }
     }
 
-    /// <summary>Returns the address whose challenge a PATH_RESPONSE matches, if any.</summary>
+    /// <summary>Returns the probed address whose challenge data equals <paramref name="data"/>, or null.</summary>
     public PathAddress? MatchResponse(ulong data) => _probes.Find(probe => probe.Data == data)?.To;
 
     public void Stop(in PathAddress to)

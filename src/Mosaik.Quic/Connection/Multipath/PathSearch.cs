@@ -17,13 +17,16 @@ internal sealed class PathSearch(AddressExchange addresses, PathProbes probes, F
     /// <summary>The minimum time between rounds, even if addresses change.</summary>
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Delays probes that hairpin through the NAT. The first response wins, and a LAN path is preferable.</summary>
+    /// <summary>
+    /// The delay before probing the public address of a peer behind the same NAT (hairpinning). The first address that responds is used, so
+    /// the delay favors the peer's LAN address.
+    /// </summary>
     private static readonly TimeSpan HairpinDelay = TimeSpan.FromMilliseconds(100);
 
     private TimeSpan? _lastRound;
     private TimeSpan _interval;
     private bool _isSearching;
-    private bool _isMigrationOnlyProbe;     // no round has probed the migration target
+    private bool _isMigrationOnlyProbe;     // whether the target is probed only for the migration, not for hole punching
 
     public AddressExchange Addresses => addresses;
 

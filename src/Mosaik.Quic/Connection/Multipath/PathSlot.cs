@@ -63,7 +63,7 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
         if (number <= _peerStatusNumber)
             return;
         (_peerStatusNumber, IsPeerBackup) = (number, isBackup);
-        // The peer may have detected a failure that we would otherwise notice only at the next keep-alive.
+        // Test the path now. The peer may have detected a failure that we would otherwise notice only at the next keep-alive.
         Path?.IsPingDue |= isBackup;
     }
 

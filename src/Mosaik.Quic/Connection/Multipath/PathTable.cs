@@ -6,18 +6,18 @@ namespace Mosaik.Quic.Connection.Multipath;
 
 /// <summary>The currently usable path ids, and the frames that synchronize them with the peer.</summary>
 /// <remarks>
-/// There are always <see cref="MaxPaths"/> ids, and none is reused. When both sides have abandoned a path and its packets have drained, the
-/// next id replaces it and is announced with MAX_PATH_ID.
+/// The table always holds <see cref="MaxPaths"/> path ids, and ids are never reused. When both sides have abandoned a path and its packets
+/// are no longer in flight, its id is replaced by the next higher id, which is announced with MAX_PATH_ID.
 /// </remarks>
 internal sealed class PathTable
 {
     /// <summary>The maximum number of concurrent paths, including closed paths that are still draining.</summary>
     public const uint MaxPaths = 8;
 
-    /// <summary>Our connection ids for each further path: one to use, one for a change of address.</summary>
+    /// <summary>The number of local connection ids for each additional path: one in use and one spare for an address change.</summary>
     private const ulong IdsPerPath = 2;
 
-    private readonly List<PathSlot> _slots = new((int)MaxPaths);    // ascending
+    private readonly List<PathSlot> _slots = new((int)MaxPaths);    // sorted by path id
     private readonly ConnectionIds _firstIds;
     private uint _localMax = MaxPaths - 1;
     private uint _peerMax;
@@ -37,7 +37,7 @@ internal sealed class PathTable
     /// <summary>The slots, in ascending order of path id.</summary>
     public ReadOnlySpan<PathSlot> Slots => CollectionsMarshal.AsSpan(_slots);
 
-    /// <summary>Whether frames wait to be written.</summary>
+    /// <summary>Whether frames are waiting to be sent.</summary>
     public bool HasPendingFrames => _mustSendMax || _slots.Exists(static slot => slot.HasPendingFrames);
 
     /// <summary>The lowest unused path id for which both sides have issued connection ids, if any.</summary>
@@ -57,7 +57,7 @@ internal sealed class PathTable
         return null;
     }
 
-    /// <summary>The slot for which one of our connection ids was issued.</summary>
+    /// <summary>Returns the slot that a local connection id belongs to, or null.</summary>
     public PathSlot? Find(in ConnectionId destination)
     {
         foreach (var slot in Slots)

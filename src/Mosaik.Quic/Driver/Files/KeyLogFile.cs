@@ -52,7 +52,7 @@ internal sealed class KeyLogFile : IDisposable
         }
     }
 
-    /// <summary>Unbuffered: each line is one write.</summary>
+    /// <summary>Opens the file without buffering, so that each line is appended with a single write.</summary>
     private static FileStream Open(string path) => OperatingSystem.IsLinux()
         ? new FileStream(LinuxFile.OpenToAppend(path), FileAccess.Write, bufferSize: 0)
         : new FileStream(path, FileMode.Append, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);

@@ -5,10 +5,10 @@ using Mosaik.Quic.Connection;
 
 namespace Mosaik.Quic.Driver.Files;
 
-/// <summary>One trace file per connection, in the form that qvis and other tools read (qlog 0.3, JSON text sequences).</summary>
+/// <summary>Creates one trace file per connection, in the format that qvis and other tools read (qlog 0.3, JSON text sequences).</summary>
 internal sealed class QlogFiles(string directory, ILogger logger)
 {
-    /// <summary>Further connections are not traced, so that a connection flood cannot fill the disk.</summary>
+    /// <summary>The maximum number of traced connections, which keeps a connection flood from filling the disk.</summary>
     public const int MaxFiles = 1000;
 
     private static int LastNumber;      // process-wide, because endpoints may share a directory

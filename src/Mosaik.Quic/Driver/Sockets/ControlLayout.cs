@@ -10,7 +10,7 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// <param name="Alignment">The alignment of each message; a power of two.</param>
 internal sealed record ControlLayout(int HeaderLength, int Alignment)
 {
-    /// <summary>Large enough for all control messages in use, for both address families, with a margin.</summary>
+    /// <summary>The control buffer size. It fits all IPv4 and IPv6 control messages that this library uses, with space to spare.</summary>
     public const int BufferLength = 256;
 
     /// <summary>Reads the next message and advances the buffer. Returns false at the end or on an invalid length.</summary>

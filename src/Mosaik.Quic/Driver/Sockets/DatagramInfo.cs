@@ -3,7 +3,7 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// <summary>The metadata of received datagrams, read from socket control messages.</summary>
 internal ref struct DatagramInfo
 {
-    /// <summary>Length of each coalesced datagram; 0 if the bytes are one datagram.</summary>
+    /// <summary>The length of each datagram if the OS coalesced several datagrams; 0 for a single datagram.</summary>
     public int SegmentSize;
 
     /// <summary>The ECN bits.</summary>

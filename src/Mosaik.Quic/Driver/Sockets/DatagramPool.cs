@@ -36,8 +36,8 @@ internal sealed class DatagramPool(int capacity) : IDisposable
     }
 
     /// <summary>
-    /// Wakes the receive loop and leaves outstanding buffers to the GC. The semaphore is not disposed, because the loop may still use it
-    /// and it has no wait handle to free.
+    /// Wakes the receive loop. Rented buffers are left to the garbage collector. The semaphore is not disposed, because the loop may still
+    /// use it. This leaks nothing, because the semaphore's wait handle is never created.
     /// </summary>
     public void Dispose()
     {

@@ -28,7 +28,7 @@ internal sealed class EndPointCache(SocketAddressLayout layout)
         return false;
     }
 
-    /// <summary>The address object for a local address of 4 or 16 bytes; null for none.</summary>
+    /// <summary>Converts a 4-byte or 16-byte local address to an <see cref="IPAddress"/>. Returns null for any other length.</summary>
     public IPAddress? GetLocalAddress(ReadOnlySpan<byte> address)
     {
         address = SocketAddressLayout.Unmap(address);

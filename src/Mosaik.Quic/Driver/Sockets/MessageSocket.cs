@@ -23,7 +23,7 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
     /// <summary>The length of <see cref="Name"/>.</summary>
     protected int NameLength { get; private set; }
 
-    /// <summary>Length of the control messages that go with each datagram; 0 for none.</summary>
+    /// <summary>The total length of the control messages that are sent with each datagram; 0 if there are none.</summary>
     protected int ControlLength { get; private set; }
 
     /// <summary>The native destination address (msg_name).</summary>

@@ -74,7 +74,7 @@ internal sealed class PortableSocket : SystemSocket
         }
     }
 
-    /// <summary>Errors that concern one datagram or one peer, not the socket.</summary>
+    /// <summary>Whether an error affects only one datagram or peer and leaves the socket usable.</summary>
     private static bool IsTransient(SocketError error) => error is SocketError.ConnectionReset
         or SocketError.ConnectionRefused or SocketError.MessageSize or SocketError.NetworkReset
         or SocketError.HostUnreachable or SocketError.NetworkUnreachable or SocketError.Interrupted

@@ -5,16 +5,17 @@ namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>Receives from a socket with blocking calls on a dedicated thread.</summary>
 /// <remarks>
-/// Each call blocks for the first datagram and also returns any others that are queued, so they are processed as a batch without an extra
-/// call. At high packet rates the thread polls instead of blocking (<see cref="AdaptivePolling"/>). A reader's continuation may run inline on
-/// this thread (<see cref="ReceiveSupervisor"/>). An error that stops the loop before the socket is closed is reported to the receiver.
+/// Each receive call blocks until a datagram arrives and also returns further queued datagrams, which are processed as one batch. At high
+/// packet rates the thread polls instead of blocking (<see cref="AdaptivePolling"/>). When a datagram completes an application's pending
+/// read, the read's continuation may run inline on this thread (<see cref="ReceiveSupervisor"/>). If an error stops the loop while the
+/// socket is open, the <see cref="IDatagramReceiver"/> is notified.
 /// </remarks>
 internal sealed class ReceiveLoop : IDisposable
 {
-    /// <summary>64 KiB buffers that may wait for a busy driver.</summary>
+    /// <summary>The maximum number of 64 KiB buffers that can be queued while the endpoint is busy.</summary>
     private const int PoolCapacity = 16;
 
-    /// <summary>Buffers that one call may fill, each with up to a whole coalesced batch.</summary>
+    /// <summary>The number of buffers passed to one receive call. Each buffer can hold several coalesced datagrams.</summary>
     private const int BuffersPerCall = 4;
 
     private readonly SystemSocket _socket;
@@ -60,7 +61,7 @@ internal sealed class ReceiveLoop : IDisposable
     {
         var clock = TimeProvider.System;
         var isOpen = true;
-        // This thread replaces one that is stuck in a reader and has not called OnDrained yet.
+        // This is a replacement thread. The previous thread is stuck in an application continuation and has not called OnDrained yet.
         if (generation > 0)
             _receiver.OnDrained();
         var polling = new AdaptivePolling(_busyPolling);
@@ -86,7 +87,8 @@ internal sealed class ReceiveLoop : IDisposable
                 last = start;
             }
 
-            // Run the reader before sending. This lowers its latency, and lets the ACK share a packet with the reader's response.
+            // Run the application's continuation before sending. This lowers read latency, and lets the ACK share a packet with the
+            // application's response.
             var isStillReceiver = ContinuationChain.EndCollecting() is not { } continuation || _supervisor.Run(generation, continuation);
             if (datagrams > 0)
                 _receiver.OnDrained();

@@ -4,15 +4,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>
-/// Supervises a socket's receive thread so that it can safely run reader continuations inline. Waking another thread would take longer than
-/// most continuations run.
+/// Supervises a socket's receive thread, so that the continuations of completed reads can safely run inline on that thread. Running them
+/// inline is faster, because most continuations finish sooner than another thread could wake up.
 /// </summary>
 /// <remarks>
-/// <para>A continuation is user code, which may be slow, block on the network or close the endpoint. If one outlasts a whole
-/// <see cref="ArrivalPolicy.WatchInterval"/>, a watchdog starts a replacement receive thread, and the old thread exits when the
-/// continuation returns. Inlining is disabled until then, so at most one thread is stuck. Slow continuations also cause a cooldown
-/// (<see cref="ArrivalPolicy.CooldownAfter"/>).</para> <para>The state is one integer: the thread's generation times two, plus one while it
-/// runs a continuation. A compare-and-swap on it resolves the race between the returning thread, the watchdog and Dispose.</para>
+/// <para>A continuation is user code, which may be slow, block on the network or close the endpoint. If a continuation runs for a whole
+/// <see cref="ArrivalPolicy.WatchInterval"/>, a watchdog thread starts a replacement receive thread. The old thread exits when the
+/// continuation returns. Inlining is disabled until then, so at most one thread is stuck. Slow continuations also disable inlining for a
+/// cooldown period (<see cref="ArrivalPolicy.CooldownAfter"/>).</para> <para>Each replacement thread gets the next generation number. The
+/// _state field holds the current generation times two, plus one while a continuation is running. The receive thread, the watchdog and
+/// Dispose resolve their races with a compare-and-swap on this field.</para>
 /// </remarks>
 internal sealed class ReceiveSupervisor : IDisposable
 {
@@ -82,8 +83,8 @@ internal sealed class ReceiveSupervisor : IDisposable
     }
 
     /// <summary>
-    /// Waits for the receive thread to exit; the socket must already be closed. Does not wait if that thread is the caller or is running a
-    /// continuation, which could deadlock.
+    /// Waits for the receive thread to exit. The socket must already be closed. To avoid a deadlock, does not wait if the receive thread is
+    /// the caller or is running a continuation.
     /// </summary>
     public void Dispose()
     {
@@ -129,7 +130,10 @@ internal sealed class ReceiveSupervisor : IDisposable
         }
     }
 
-    /// <summary>Sleeps until signaled after one check without new runs, to limit the wake-ups per datagram on an idle node.</summary>
+    /// <summary>
+    /// Checks the receive thread periodically. If no continuation has started since the previous check, sleeps until signaled, so that a
+    /// mostly idle node does not wake this thread repeatedly.
+    /// </summary>
     private void RunWatchdog()
     {
         var seen = 0L;
@@ -139,7 +143,7 @@ internal sealed class ReceiveSupervisor : IDisposable
             {
                 Volatile.Write(ref _isWatching, true);
                 if (Monitor.Wait(_lock, _watchInterval))
-                    continue; // a late wake-up must not shorten the interval
+                    continue; // signaled early: wait for a full interval again
                 if (Volatile.Read(ref _runs) is var runs && runs != seen)
                 {
                     seen = runs;
@@ -153,7 +157,8 @@ internal sealed class ReceiveSupervisor : IDisposable
                 Volatile.Write(ref _isWatching, false);
                 Interlocked.MemoryBarrier();
 
-                // A run is counted before it starts, so an already counted run may have just started without waking the watchdog.
+                // Run increments _runs before it sets _state. Check both, because a continuation that was already counted may have just
+                // started without waking the watchdog.
                 if (!_isClosed && Volatile.Read(ref _runs) == seen && !IsRunning(Volatile.Read(ref _state)))
                     Monitor.Wait(_lock);
                 seen = Volatile.Read(ref _runs); // waking up counts as the first check

@@ -4,9 +4,9 @@ namespace Mosaik.Quic.Driver.Sockets;
 
 /// <summary>The logic of UDP segmentation offload (GSO), separated from the system calls so that every error path can be tested.</summary>
 /// <remarks>
-/// Not thread-safe. The segment size is a socket option and is set only when it changes. It is cleared before sending a single longer
-/// datagram, which the kernel would otherwise split silently. While it is set, the kernel may also reject a shorter datagram if the route
-/// (a VPN, for example) does not support segmentation or that segment size.
+/// Not thread-safe. The segment size is a socket option, which is updated only when the size changes. The option is cleared before sending
+/// a single datagram that exceeds the segment size, because the kernel would silently split that datagram. While the option is set, the
+/// kernel may also reject smaller datagrams if the route (a VPN, for example) does not support segmentation or the segment size.
 /// </remarks>
 internal abstract class SegmentedSender
 {
@@ -17,8 +17,8 @@ internal abstract class SegmentedSender
     public const int ByteLimit = 60_000;
 
     /// <summary>
-    /// Segmentation is disabled after this many rejected batches if none has ever succeeded. After a success, rejections are attributed to
-    /// individual routes.
+    /// Segmentation is disabled after this many rejected batches, unless a batch has succeeded before. One success shows that the socket
+    /// supports segmentation, so later rejections must be specific to a route.
     /// </summary>
     public const int RefusalLimit = 64;
 
@@ -31,10 +31,10 @@ internal abstract class SegmentedSender
     /// <summary>The current limit of datagrams per call; 1 if segmentation is disabled.</summary>
     public int MaxSegments { get; private set; }
 
-    /// <summary>Datagrams sent again one by one, because the system refused the segmented call.</summary>
+    /// <summary>The number of datagrams that were sent individually because the OS rejected their batch.</summary>
     public long SegmentationFallbacks { get; private set; }
 
-    /// <summary>Sends datagrams of <paramref name="segmentSize"/> bytes each, the last maybe shorter.</summary>
+    /// <summary>Sends datagrams of <paramref name="segmentSize"/> bytes each. The last datagram may be shorter.</summary>
     /// <remarks>
     /// If the socket blocks partway through a batch, the result is still Sent and the remainder counts as packet loss. Callers avoid this
     /// by passing at most <see cref="MaxSegments"/> datagrams.
@@ -59,7 +59,7 @@ internal abstract class SegmentedSender
     /// <summary>Makes one system call. Must not throw.</summary>
     protected abstract SocketError SendRaw(ReadOnlySpan<byte> payload);
 
-    /// <summary>Sets the segment size of the socket; false if the system refuses.</summary>
+    /// <summary>Sets the socket's segment size. Returns false if the OS rejects the size.</summary>
     protected abstract bool SetSegmentSize(int size);
 
     /// <summary>Called when <paramref name="error"/> has disabled segmentation.</summary>
@@ -127,7 +127,10 @@ internal abstract class SegmentedSender
         OnSegmentationDisabled(error);
     }
 
-    /// <summary>The base class library reports EIO as the generic <see cref="SocketError.SocketError"/>.</summary>
+    /// <summary>
+    /// Whether an error may mean that segmentation is unsupported. This includes EIO, which .NET reports as the generic
+    /// <see cref="SocketError.SocketError"/>.
+    /// </summary>
     private static bool IsSegmentationError(SocketError error) =>
         error is SocketError.SocketError or SocketError.InvalidArgument or SocketError.OperationNotSupported
             or SocketError.ProtocolOption;

@@ -14,7 +14,7 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
 
     private readonly byte[] _option = new byte[sizeof(int)];
 
-    /// <summary>The socket of the base class library.</summary>
+    /// <summary>The underlying .NET socket.</summary>
     public Socket Socket { get; } = socket;
 
     /// <summary>Whether the socket supports segmentation offload.</summary>
@@ -24,12 +24,12 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
     public abstract void Prepare();
 
     /// <summary>
-    /// Registers a callback for ICMP "port unreachable", which gets the first bytes of the rejected datagram on the receiving or sending
-    /// thread. Call this before any I/O.
+    /// Registers a callback for ICMP "port unreachable" messages. The callback receives the first bytes of the rejected datagram, and runs
+    /// on the receiving or sending thread. Call this method before any I/O.
     /// </summary>
     public virtual void ReportClosedPorts(Action<ReadOnlySpan<byte>> onPortClosed)
     {
-        // Only Linux returns the datagram, without which a forged report cannot be recognized.
+        // Implemented only on Linux. Other platforms do not provide the rejected datagram, which is needed to detect forged ICMP messages.
     }
 
     /// <summary>Tries to raise the kernel buffers above the limit for unprivileged processes.</summary>
@@ -39,8 +39,8 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
     /// <param name="buffers">One or more pinned buffers.</param>
     /// <param name="mayWait">Whether to wait for the first datagram.</param>
     /// <returns>
-    /// The number of buffers filled; fewer than supplied if the socket is now empty. A buffer with length 0 holds an empty datagram, and
-    /// one with a negative length must be ignored.
+    /// The number of buffers filled. If some buffers stay unfilled, the socket has no more datagrams. A buffer length of 0 means an empty
+    /// datagram. A buffer with a negative length must be ignored.
     /// </returns>
     /// <exception cref="SocketException">The socket can no longer receive.</exception>
     /// <exception cref="ObjectDisposedException">The socket was closed.</exception>

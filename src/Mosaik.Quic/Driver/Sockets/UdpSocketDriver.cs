@@ -11,7 +11,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     /// <summary>The requested size of the kernel buffers.</summary>
     private const int SocketBufferSize = 8 * 1024 * 1024;
 
-    /// <summary>Smaller buffers cause a warning that names the OS setting to raise.</summary>
+    /// <summary>If the kernel buffers are smaller than this, a warning is logged that names the OS setting to raise.</summary>
     private const int SmallSocketBuffer = 2 * 1024 * 1024;
 
     /// <summary>How long a send may block on a full buffer before it returns "would block".</summary>
@@ -28,7 +28,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
     public UdpSocketDriver(SystemSocket socket, ILogger logger, TimeSpan busyPolling = default)
     {
         (_socket, _busyPolling) = (socket, busyPolling);
-        // The local end point of a bound socket is known.
+        // LocalEndPoint is never null for a bound socket.
         LocalEndPoint = (IPEndPoint)socket.Socket.LocalEndPoint!;
         _isWildcard = IsWildcard(LocalEndPoint.Address);
         _sender = new SocketSender(socket, logger);
@@ -151,7 +151,7 @@ internal sealed class UdpSocketDriver : IDatagramSocket
         }
     }
 
-    /// <summary>The system calls behind <see cref="SegmentedSender"/>.</summary>
+    /// <summary>Implements the system calls of <see cref="SegmentedSender"/>.</summary>
     private sealed class SocketSender(SystemSocket socket, ILogger logger) : SegmentedSender(socket.HasSegmentation)
     {
         private IPEndPoint _remote = null!; // set before every Send
@@ -169,7 +169,8 @@ internal sealed class UdpSocketDriver : IDatagramSocket
             var error = socket.Send(payload);
             if (_source is null || !MayBeSourceError(error))
                 return error;
-            // The host may have lost the source address. Retry from any address: the peer can still recognize the connection id.
+            // The source address may no longer be assigned to this host. Retry and let the OS choose the address. The peer still recognizes
+            // the connection by its id.
             socket.SetDestination(_remote, null, _ecn);
             error = socket.Send(payload);
             socket.SetDestination(_remote, _source, _ecn);

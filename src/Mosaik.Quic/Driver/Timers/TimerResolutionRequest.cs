@@ -4,7 +4,8 @@ namespace Mosaik.Quic.Driver.Timers;
 
 /// <summary>
 /// An endpoint's request for 1 ms timer resolution. Windows defaults to 15.6 ms, which delays paced packets, ACKs and Raft batches. High
-/// resolution costs power, so it is requested only while connections exist. Requires the driver lock.
+/// resolution increases power consumption, so it is requested only while connections exist. The caller must hold the endpoint's
+/// <see cref="TurnGate"/>.
 /// </summary>
 /// <param name="clock">The clock of the endpoint.</param>
 internal sealed class TimerResolutionRequest(TimeProvider clock)

@@ -8,7 +8,7 @@ internal static unsafe partial class AppleCalls
     /// <summary>MSG_DONTWAIT.</summary>
     public const int FlagDontWait = 0x80;
 
-    /// <summary>A datagram was longer than the buffer.</summary>
+    /// <summary>MSG_TRUNC: the datagram was longer than the buffer.</summary>
     public const int FlagTruncated = 0x10;
 
     private const short Readable = 1;
@@ -21,7 +21,7 @@ internal static unsafe partial class AppleCalls
     [LibraryImport("libc", EntryPoint = "sendmsg", SetLastError = true)]
     public static partial nint SendMessage(SafeHandle socket, Message* message, int flags);
 
-    /// <summary>Waits until one of two descriptors has something to read, or has been closed at the other end.</summary>
+    /// <summary>Blocks until either file descriptor is readable or its other end has been closed.</summary>
     public static void WaitForEither(SafeHandle first, SafeHandle second)
     {
         var (isFirstHeld, isSecondHeld) = (false, false);

@@ -19,7 +19,7 @@ internal static class AppleError
     private const int HostDown = 64;
     private const int HostUnreachable = 65;
 
-    /// <summary>Whether a receive error is temporary or concerns one peer, so that the socket remains usable.</summary>
+    /// <summary>Whether the socket remains usable after a receive error, because the error is temporary or affects only one peer.</summary>
     public static bool IsTransient(int errno) => errno is Interrupted or WouldBlock or MessageSize or NetworkDown or NetworkUnreachable
         or ConnectionReset or NoBuffers or ConnectionRefused or HostDown or HostUnreachable;
 

@@ -12,7 +12,7 @@ internal static class AppleMessages
     /// <summary>The layout of control messages.</summary>
     public static readonly ControlLayout Layout = new(HeaderLength: 12, Alignment: 4);
 
-    /// <summary>The layout of addresses: a byte for the length, one for the family.</summary>
+    /// <summary>The layout of socket addresses, which start with a length byte and an address family byte.</summary>
     public static readonly SocketAddressLayout Addresses = new(Ipv4Head: 0x0210, Ipv6Head: 0x1e1c, FamilyMask: 0xff00);
 
     /// <summary>Reads the control messages of a datagram.</summary>
@@ -23,7 +23,7 @@ internal static class AppleMessages
         {
             switch (level, type)
             {
-                // A byte, or an int on a little-endian machine.
+                // The value is a byte or a little-endian int. In both cases, the first byte contains the ECN bits.
                 case (AppleOption.LevelIp, AppleOption.ReceiveTos or AppleOption.Tos) when data.Length >= 1:
                 case (AppleOption.LevelIpv6, AppleOption.Ipv6TrafficClass) when data.Length >= 1:
                     result.Ecn = (Ecn)(data[0] & 3);
@@ -58,7 +58,7 @@ internal static class AppleMessages
 
         if (source is null)
             return length;
-        // The interface stays 0: the system chooses it.
+        // Leave the interface index at 0, so that the OS chooses the interface.
         Span<byte> data = stackalloc byte[Ipv6PacketInfoLength];
         data.Clear();
         source.TryWriteBytes(isIpv6 ? data : data[4..], out _);

@@ -8,8 +8,9 @@ namespace Mosaik.Quic.Driver.Sockets.Apple;
 
 /// <summary>The macOS UDP socket: one datagram per system call, with its local address and ECN mark.</summary>
 /// <remarks>
-/// The base class library cannot report the local address on a dual-stack socket. Closing a socket does not wake a blocked receiver, so the
-/// receive thread polls both the socket and a shutdown pipe. Tests override the system calls to run this class on other platforms.
+/// Native calls are needed because .NET cannot report a datagram's local address on a dual-stack socket. Closing a socket does not wake a
+/// blocked receiver on macOS, so the receive thread polls both the socket and a shutdown pipe. Tests override the system calls to run this
+/// class on other platforms.
 /// </remarks>
 internal unsafe class AppleSocket : MessageSocket
 {

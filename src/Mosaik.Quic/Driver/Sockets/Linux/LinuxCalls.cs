@@ -2,9 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Quic.Driver.Sockets.Linux;
 
-/// <summary>
-/// Calls of the Linux socket interface (64-bit) that the base class library does not expose, and their layouts.
-/// </summary>
+/// <summary>The 64-bit Linux socket calls and structs that the base class library does not expose.</summary>
 internal static unsafe partial class LinuxCalls
 {
     public const int FlagTruncated = 0x20;

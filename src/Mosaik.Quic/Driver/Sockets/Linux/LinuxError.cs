@@ -24,7 +24,10 @@ internal static class LinuxError
     private const int HostDown = 112;
     private const int HostUnreachable = 113;
 
-    /// <summary>Whether Linux reports an ICMP message with this error. It then concerns an earlier datagram, and not the call that failed.</summary>
+    /// <summary>
+    /// Whether the error may have been caused by an ICMP message. Such an error refers to a previously sent datagram, not to the call that
+    /// returned the error.
+    /// </summary>
     public static bool MayBeIcmp(int errno) => errno is ConnectionRefused or HostUnreachable or NetworkUnreachable or HostDown or MessageSize
         or AccessDenied or NoNetwork or Protocol or NoProtocol or NotSupported;
 

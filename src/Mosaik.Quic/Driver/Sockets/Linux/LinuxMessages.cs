@@ -29,8 +29,7 @@ internal static class LinuxMessages
                     result.SegmentSize = Math.Max(0, MemoryMarshal.Read<int>(data));
                     break;
 
-                // The value is an int on little-endian machines for TCLASS and a byte for TOS; the first byte is right for
-                // both.
+                // IP_TOS is one byte, and IPV6_TCLASS is an int. The two lowest bits of each are the ECN codepoint.
                 case (LinuxOption.LevelIp, LinuxOption.Tos) when data.Length >= 1:
                     result.Ecn = (Ecn)(data[0] & 3);
                     break;
@@ -51,7 +50,7 @@ internal static class LinuxMessages
         return result;
     }
 
-    /// <summary>Whether the control messages of an entry of the error queue report ICMP "port unreachable".</summary>
+    /// <summary>Whether a message from the socket's error queue reports ICMP "port unreachable".</summary>
     public static bool IsPortUnreachable(ReadOnlySpan<byte> control)
     {
         while (Layout.TryTake(ref control, out var level, out var type, out var data))

@@ -35,6 +35,6 @@ internal static class LinuxOption
     public const int UdpSegment = 103;
     public const int UdpGro = 104;
 
-    /// <summary>Value of the MTU discovery options: set DF, ignore the kernel's idea of the path MTU.</summary>
+    /// <summary>IP_PMTUDISC_PROBE: sets the Don't Fragment bit and ignores the kernel's path MTU estimate.</summary>
     private const int MtuDiscoverProbe = 3;
 }

@@ -8,7 +8,7 @@ namespace Mosaik.Quic.Driver.Sockets.Linux;
 /// The UDP socket for 64-bit Linux. It receives several messages per system call, and supports receive coalescing (UDP_GRO) and
 /// segmentation offload (UDP_SEGMENT).
 /// </summary>
-/// <remarks>Closing the socket wakes a blocked receiver with length 0, which otherwise means an empty datagram.</remarks>
+/// <remarks>Closing the socket makes a blocked receive call return a length of 0, the same result as for an empty datagram.</remarks>
 internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, LinuxMessages.Addresses)
 {
     private const int MessagesPerCall = 4;
@@ -142,7 +142,9 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
         return source is null ? 0 : LinuxMessages.WriteSource(buffer, source);
     }
 
-    /// <summary>Empties the error queue, which shares the receive buffer. Its entries fail the next call, whether that receives or sends.</summary>
+    /// <summary>
+    /// Empties the socket's error queue. Queued errors occupy space in the receive buffer, and make the next receive or send call fail.
+    /// </summary>
     private void DrainErrors()
     {
         var quoted = stackalloc byte[QuotedBytes];

@@ -52,7 +52,7 @@ internal static class WindowsMessages
         var length = ecn == Ecn.NotEct ? 0 : Layout.Write(buffer, level, WindowsOption.Ecn, (int)ecn);
         if (source is null)
             return length;
-        // The interface stays 0: the system chooses it.
+        // Leave the interface index at 0, so that the OS chooses the interface.
         Span<byte> data = stackalloc byte[Ipv6PacketInfoLength];
         data.Clear();
         source.TryWriteBytes(data, out _);

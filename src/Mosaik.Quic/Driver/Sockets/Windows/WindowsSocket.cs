@@ -9,9 +9,9 @@ namespace Mosaik.Quic.Driver.Sockets.Windows;
 /// supports segmentation offload since Windows 10 2004.
 /// </summary>
 /// <remarks>
-/// <para>Receive coalescing (UDP_RECV_MAX_COALESCED_SIZE) stays off: many machines coalesce datagrams without reporting their boundaries,
-/// which loses all of them.</para> <para>Closing the socket fails a blocked call. Tests override the system calls to run this class on
-/// other platforms.</para>
+/// <para>Receive coalescing (UDP_RECV_MAX_COALESCED_SIZE) is not enabled. Many machines coalesce datagrams without reporting the
+/// boundaries, which makes the coalesced datagrams unusable.</para> <para>Closing the socket makes a blocked call fail. Tests override the
+/// system calls to run this class on other platforms.</para>
 /// </remarks>
 internal unsafe class WindowsSocket(Socket socket) : MessageSocket(socket, WindowsMessages.Addresses)
 {
