@@ -8,7 +8,9 @@ namespace Mosaik.Mainline;
 /// <summary>Settings of a <see cref="Driver.DhtNode"/>.</summary>
 internal sealed record DhtOptions
 {
-    /// <summary>The nodes to query first, as <c>host:port</c>. If the list is empty, nothing is sent until a query arrives.</summary>
+    /// <summary>
+    /// The nodes to query first, as <c>host:port</c>. If the list is empty, this node stays silent until another node queries it.
+    /// </summary>
     public IReadOnlyList<string> BootstrapNodes { get; init; } = [];
 
     /// <summary>Whether the string has the form <c>host:port</c>, with a DNS name or an IPv4 address.</summary>
@@ -19,13 +21,13 @@ internal sealed record DhtOptions
             && Uri.CheckHostName(text![..colon]) is UriHostNameType.Dns or UriHostNameType.IPv4; // not null: it contains a colon
     }
 
-    /// <summary>The address to bind; IPv4.</summary>
+    /// <summary>The local IPv4 endpoint to bind the socket to.</summary>
     public IPEndPoint Bind { get; init; } = new(IPAddress.Any, 0);
 
     /// <summary>The protocol's timeouts, limits and server mode.</summary>
     public DhtSettings Settings { get; init; } = new();
 
-    /// <summary>Opens the socket. Null uses an operating system UDP socket.</summary>
+    /// <summary>Creates the socket. If null, an operating system UDP socket is used.</summary>
     public Func<IPEndPoint, IDatagramSocket>? SocketFactory { get; init; }
 
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;

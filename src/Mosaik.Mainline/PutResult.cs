@@ -12,7 +12,9 @@ internal enum PutResult
     /// <summary>A more recent item is already stored.</summary>
     NotMostRecent,
 
-    /// <summary>This node is already publishing another item for the same target, and the new put has no compare-and-swap value.</summary>
+    /// <summary>
+    /// This node is already publishing a different item under the same DHT key, and the new request specifies no expected sequence number.
+    /// </summary>
     Conflict,
 
     /// <summary>No node accepted the item.</summary>

@@ -7,19 +7,20 @@ internal sealed record MdnsOptions
     public required string Service { get; init; }
 
     /// <summary>
-    /// Converts the first label of an instance name, in any encoding and case, to its canonical form. Returns null if it is not a node
-    /// name.
+    /// Converts the first label of a received instance name to the canonical encoding and letter case. Returns null if the label does not
+    /// identify a node.
     /// </summary>
     public required Func<string, string?> NormalizeInstance { get; init; }
 
     /// <summary>Returns this node's announcement. Called before every response.</summary>
     public required Func<MdnsAnnouncement> GetLocalAnnouncement { get; init; }
 
-    /// <summary>Returns whether the node has no neighbors. An isolated node queries more often.</summary>
+    /// <summary>Returns whether the local node has no gossip neighbors. An isolated node sends mDNS queries more often.</summary>
     public required Func<bool> IsIsolated { get; init; }
 
     /// <summary>
-    /// Receives an announcement, its lifetime, and whether the node is new or has new endpoints. Runs on the loop and must not block.
+    /// Called for each received announcement. The other arguments are the announcement's time to live, and whether the sender is new or has
+    /// changed its endpoints. The callback runs on the mDNS event loop and must not block.
     /// </summary>
     public required Action<MdnsAnnouncement, TimeSpan, bool> OnAnnouncement { get; init; }
 

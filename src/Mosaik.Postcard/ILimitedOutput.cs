@@ -1,13 +1,18 @@
 namespace Mosaik.Postcard;
 
-/// <summary>An output that rejects long values, so that the encoder can stop before it allocates memory for one.</summary>
+/// <summary>
+/// An output that has a size limit. Knowing the limit lets the encoder fail before it allocates memory for an oversized value.
+/// </summary>
 internal interface ILimitedOutput
 {
-    /// <summary>The encoder may throw <see cref="OutputLimitException"/> for a value above this length. The output still checks the final length.</summary>
+    /// <summary>
+    /// The maximum encoded size of a value, in bytes. The encoder may throw <see cref="OutputLimitException"/> for a larger value, but is
+    /// not required to. The output must therefore still check the final size.
+    /// </summary>
     int MaxValueBytes { get; }
 }
 
-/// <summary>Encoding was stopped at <see cref="ILimitedOutput.MaxValueBytes"/>.</summary>
+/// <summary>Thrown when encoding stops because the value exceeds <see cref="ILimitedOutput.MaxValueBytes"/>.</summary>
 internal sealed class OutputLimitException(long minimumBytes) : Exception
 {
     /// <summary>The encoded value has at least this many bytes.</summary>

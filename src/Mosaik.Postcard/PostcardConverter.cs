@@ -17,19 +17,19 @@ public abstract class PostcardConverter
     public abstract Type Type { get; }
 
     /// <summary>
-    /// The minimum encoded size of a value, in bytes. A collection is rejected before any allocation if its count times
-    /// this size exceeds the input. A size that is too large therefore rejects valid input. A size of 0 limits
-    /// collections to <see cref="PostcardReader.MaxEmptyElements"/> elements.
+    /// The minimum encoded size of a value, in bytes. The reader uses it to reject a collection before allocating memory if the input is
+    /// too short for the declared element count. Overstating the size causes valid input to be rejected. If the size is 0, collections are
+    /// limited to <see cref="PostcardReader.MaxEmptyElements"/> elements.
     /// </summary>
     public abstract int MinimumSize { get; }
 
-    /// <summary>The converter that this one wraps, or null if this one writes the bytes itself.</summary>
+    /// <summary>The wrapped converter, or null if this converter is not a wrapper.</summary>
     internal virtual PostcardConverter? Inner => null;
 
-    /// <summary>The defaults of an object's members; null for any other type.</summary>
+    /// <summary>The default values of the type's properties and fields, or null if the type is not serialized member by member.</summary>
     internal virtual MemberDefaults? Defaults => null;
 
-    /// <summary>Describes the encoding as a layout node. A custom converter's encoding is opaque.</summary>
+    /// <summary>Describes the type's encoding for schema compatibility checks. Custom converters are described as opaque.</summary>
     internal virtual LayoutNode Describe(LayoutBuilder builder) => new(NodeKind.Opaque, LayoutBuilder.NameOf(Type), []);
 
     internal abstract void WriteBoxed(ref PostcardWriter writer, object? value);

@@ -3,8 +3,9 @@ using System.Diagnostics.CodeAnalysis;
 namespace Mosaik.Postcard;
 
 /// <summary>Specifies a custom postcard converter for a type.</summary>
-/// <param name="converterType">A <see cref="PostcardConverter{T}"/> of the type, with a public parameterless
-/// constructor.</param>
+/// <param name="converterType">
+/// A class that derives from <see cref="PostcardConverter{T}"/> for the annotated type and has a public parameterless constructor.
+/// </param>
 [AttributeUsage(
     AttributeTargets.Class | AttributeTargets.Struct | AttributeTargets.Interface | AttributeTargets.Enum,
     Inherited = false)]

@@ -119,7 +119,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
     /// <param name="input">The bytes.</param>
     /// <param name="value">The value.</param>
     /// <param name="form">How strictly the input is validated.</param>
-    /// <returns>The result. Malformed input is reported there and does not throw.</returns>
+    /// <returns>The result, which describes the error if the input is malformed. Malformed input does not cause an exception.</returns>
     public PostcardResult TryDecode(
         ReadOnlySpan<byte> input, out T? value, PostcardForm form = PostcardForm.Lenient) =>
         DecodeCore(input, out value, form, out _);
@@ -139,7 +139,8 @@ public abstract class PostcardConverter<T> : PostcardConverter
             : throw new PostcardDecodeException(typeof(T), result.Error, result.Offset, cause);
     }
 
-    // Encodes a rejected value again, to throw the same error with its member path. Always tracking the path would slow down every write.
+    // After an encoding error, encodes the value again with path tracking enabled, so that the exception names the offending member. Path
+    // tracking is normally disabled, because it would slow down every write.
     private void RethrowWithPath(in T value)
     {
         var writer = new PostcardWriter([]) { TracksErrorPath = true };
@@ -153,7 +154,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
         }
     }
 
-    /// <summary>Reads a value that ends where the input ends, as <see cref="PostcardForm.Delimited"/> describes.</summary>
+    /// <summary>Reads a top-level value that may lack trailing members. See <see cref="PostcardForm.Delimited"/>.</summary>
     internal virtual bool TryReadOutermost(ref PostcardReader reader, [MaybeNullWhen(false)] out T value) => TryRead(ref reader, out value);
 
     internal sealed override bool TrySkip(ref PostcardReader reader) => TryRead(ref reader, out _);
@@ -167,7 +168,7 @@ public abstract class PostcardConverter<T> : PostcardConverter
         return isRead;
     }
 
-    // Converters create their member accessors, so that members of built-in types avoid a second virtual call.
+    // These factories are virtual so that built-in converters can return specialized accessors, which save one virtual call per member.
     internal virtual MemberWriter<TOwner> CreateMemberWriter<TOwner>(Getter<TOwner, T> getter) =>
         new ConverterMemberWriter<TOwner, T>(getter, this);
 

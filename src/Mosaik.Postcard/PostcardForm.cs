@@ -13,10 +13,10 @@ public enum PostcardForm
     Canonical = 1,
 
     /// <summary>
-    /// Like <see cref="Lenient"/>, for input that is known to be one complete value, which another release of the type may have
-    /// written. If the input ends between two members of the outermost record or union case, and all remaining members are nullable
-    /// or have a constant default, those members get their defaults. <see cref="PostcardResult.Offset"/> is where the bytes of
-    /// unknown appended members begin. Do not use this form for keys, or for input that may have been truncated.
+    /// Like <see cref="Lenient"/>, but also accepts data written by an older or newer version of the type. The input must be exactly one
+    /// complete value. Trailing members that are missing from the top-level record or union case get their default values, provided that
+    /// each is nullable or has a constant default. If the input has extra trailing members, <see cref="PostcardResult.Offset"/> is the
+    /// position at which they start. Do not use this form for map or set keys, or for input that may have been truncated.
     /// </summary>
     Delimited = 2,
 }

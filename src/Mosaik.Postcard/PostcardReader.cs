@@ -218,7 +218,8 @@ public ref partial struct PostcardReader
     }
 
     /// <summary>
-    /// Like <see cref="TryReadCount(int, out int)"/>, but also limits the memory of zero-size elements in proportion to the input's length.
+    /// Like <see cref="TryReadCount(int, out int)"/>, with an additional check for elements that encode to zero bytes. Their total size in
+    /// memory must stay within a limit that is proportional to the input length.
     /// </summary>
     internal bool TryReadCount(int minimumElementSize, int elementMemory, out int count)
     {
@@ -230,7 +231,7 @@ public ref partial struct PostcardReader
             || Fail(PostcardError.TooLarge, start);
     }
 
-    /// <summary>Skips bytes of <see cref="Unread"/> that were read by other means.</summary>
+    /// <summary>Advances the reader after the caller has consumed bytes directly from <see cref="Unread"/>.</summary>
     internal void Advance(int length) => _position += length;
 
     /// <summary>Returns the number of elements that can safely be preallocated before any element is read.</summary>

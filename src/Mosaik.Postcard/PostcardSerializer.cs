@@ -17,19 +17,13 @@ namespace Mosaik.Postcard;
 /// metadata). See docs/protocol/postcard.md#types-of-net.
 /// </summary>
 /// <remarks>
-/// <para>
-/// A type's converter is built from its shape on first use and cached. The shape comes from the source generator
-/// (<c>[GenerateShape]</c> on a partial type) or, where dynamic code is available, from reflection. Building the
-/// converter of an unsupported type throws <see cref="NotSupportedException"/>.
-/// </para>
-/// <para>
-/// In code without nullable annotations, every reference-type member is treated as nullable and encoded as an option.
-/// Null elements of tuples and collections (except strings in lists, arrays and dictionary values) and null members
-/// whose type is a type parameter cannot be encoded. Use <see cref="Optional{T}"/> for them.
-/// </para>
-/// <para>
-/// This class is thread-safe. On a hot path, keep the result of <see cref="GetConverter{T}()"/> and use it directly.
-/// </para>
+/// <para>A type's converter is built from its shape on first use and cached. The shape comes from the source generator
+/// (<c>[GenerateShape]</c> on a partial type) or, where dynamic code is available, from reflection. Building the converter of an
+/// unsupported type throws <see cref="NotSupportedException"/>.</para>
+/// <para>In code without nullable annotations, every reference-type member is treated as nullable and encoded as an option. A null
+/// reference cannot be encoded as a tuple element, as a collection element, or in a member declared as a type parameter. Use
+/// <see cref="Optional{T}"/> in those places. As an exception, lists, arrays and dictionary values may contain null strings.</para>
+/// <para>This class is thread-safe. On a hot path, keep the result of <see cref="GetConverter{T}()"/> and use it directly.</para>
 /// </remarks>
 public sealed class PostcardSerializer
 {

@@ -33,7 +33,9 @@ public ref partial struct PostcardWriter
     /// <summary>The number of bytes written so far.</summary>
     public readonly int Position => _position;
 
-    /// <summary>Whether a rejected value is being written again to find the member that caused the error.</summary>
+    /// <summary>
+    /// Whether encoding errors record the path to the offending member. Enabled only when a failed write is repeated for diagnostics.
+    /// </summary>
     internal bool TracksErrorPath { get; init; }
 
     /// <summary>The destination. If it is an <see cref="ILimitedOutput"/>, its limit is checked whenever the buffer grows.</summary>
@@ -55,7 +57,10 @@ public ref partial struct PostcardWriter
         }
     }
 
-    /// <summary>Returns a copy of the output and disposes the writer. If an exception skips this call, the buffer is garbage-collected.</summary>
+    /// <summary>
+    /// Returns a copy of the output and disposes the writer. Callers need no finally block: after an exception, the pooled buffer is simply
+    /// garbage-collected.
+    /// </summary>
     internal byte[] Finish()
     {
         var bytes = Written.ToArray();
@@ -227,8 +232,7 @@ public ref partial struct PostcardWriter
     [DoesNotReturn]
     internal static void ThrowEncodeError(string message) => throw new PostcardEncodeException(message);
 
-    // Eight groups of seven bits are spread over the bytes of one word and stored together; only numbers of 57 bits and
-    // more need a second store.
+    // Spreads eight 7-bit groups over a 64-bit word and writes them with one store. Only values of 57 bits or more need additional stores.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void WriteVarint(ulong value)
     {
@@ -279,7 +283,7 @@ public ref partial struct PostcardWriter
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void Grow(int length, bool isExact = false)
     {
-        // A reservation may be larger than what is then written.
+        // Count the requested length toward the size limit only if it is exact. Reserve may request more space than the caller writes.
         var minimumLength = (long)_position + (isExact ? length : 0);
         if (Output is ILimitedOutput limited && minimumLength > limited.MaxValueBytes)
             throw new OutputLimitException(minimumLength);

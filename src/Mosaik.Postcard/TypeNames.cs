@@ -1,6 +1,6 @@
 namespace Mosaik.Postcard;
 
-/// <summary>Formats types for messages. No id and no stored data may depend on these names.</summary>
+/// <summary>Formats type names for error and log messages. The format is not stable, so do not use these names in ids or stored data.</summary>
 internal static class TypeNames
 {
     private static readonly (Type Type, string Keyword)[] Keywords =

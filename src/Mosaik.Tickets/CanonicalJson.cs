@@ -7,8 +7,8 @@ using Mosaik.Networking;
 namespace Mosaik.Tickets;
 
 /// <summary>
-/// Writes the canonical JSON that is hashed into group ids, identical to Rust mosaik's: no white space, properties sorted by their UTF-8
-/// bytes, and only mandatory escapes.
+/// Writes canonical JSON: no white space, properties sorted by their UTF-8 bytes, and only mandatory escapes. JWT claims are hashed into
+/// group ids in this form, so the output must match Rust mosaik byte for byte.
 /// </summary>
 internal static class CanonicalJson
 {
@@ -18,7 +18,9 @@ internal static class CanonicalJson
         static (x, y) => Encoding.UTF8.GetBytes(x).AsSpan().SequenceCompareTo(Encoding.UTF8.GetBytes(y)));
 
     /// <summary>Validates application claims and returns them sorted by name, with canonical JSON values.</summary>
-    /// <exception cref="MosaikConfigurationException">A claim has a registered name or contains a non-integer number.</exception>
+    /// <exception cref="MosaikConfigurationException">
+    /// A claim uses a standard JWT claim name, such as <c>iss</c>, or contains a non-integer number.
+    /// </exception>
     public static (string Name, string Value)[] SerializeClaims(JsonObject claims, string property)
     {
         OptionCheck.NotNull(claims, property);

@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tickets;
 
-/// <summary>Hashes times into validator signatures as whole seconds (8 bytes, little-endian), with 0 for null.</summary>
+/// <summary>
+/// Mixes durations and timestamps into the hash that identifies a ticket validator's configuration. Each value is hashed as whole seconds
+/// (8 bytes, little-endian), and null is hashed as 0.
+/// </summary>
 internal static class Derivations
 {
     public static UniqueId DeriveSeconds(this UniqueId id, TimeSpan? time) => id.DeriveNumber(time?.Ticks / TimeSpan.TicksPerSecond);

@@ -85,7 +85,10 @@ public sealed class IdentityProvider : IAsyncDisposable
         _stop.Dispose();
     }
 
-    /// <summary>Requests a refresh after a token with an unknown key. Anyone can send such tokens, so refreshes are rate limited.</summary>
+    /// <summary>
+    /// Requests an early key refresh, because a token was signed with an unknown key. Refreshes are rate limited, because anyone can send
+    /// such tokens.
+    /// </summary>
     internal void RefreshSoon() => _refreshRequested.Set();
 
     private async Task RunAsync()

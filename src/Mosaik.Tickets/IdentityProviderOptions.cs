@@ -12,14 +12,14 @@ public sealed record IdentityProviderOptions
     public TimeSpan RefreshInterval { get; init; } = TimeSpan.FromMinutes(15);
 
     /// <summary>
-    /// The minimum time between two fetches. It limits the early refreshes that a token with an unknown key or a failed
-    /// fetch triggers. The default is 30 s.
+    /// The minimum time between two key fetches. Keys are fetched early after a failed fetch, or when a token is signed with an unknown
+    /// key. This option limits the rate of those early fetches. The default is 30 s.
     /// </summary>
     public TimeSpan MinRefreshInterval { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// The client for the requests, for example with a proxy, extra headers or a custom root certificate. It is not
-    /// disposed. Null (the default) creates a dedicated client.
+    /// The HTTP client that fetches the keys. Set it to use a proxy, extra headers or a custom root certificate. The caller remains
+    /// responsible for disposing the client. Null (the default) creates a dedicated client.
     /// </summary>
     public HttpClient? HttpClient { get; init; }
 

@@ -96,5 +96,5 @@ public sealed record JwtIssuer
     private static string? JsonTime(DateTimeOffset? time) => time?.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture);
 
     private static string EncodePart((string Name, string? Value)[] members) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(
-        CanonicalJson.SerializeObject(members.Where(static m => m.Value is not null).Select(static m => (m.Name, m.Value!))))); // just filtered
+        CanonicalJson.SerializeObject(members.Where(static m => m.Value is not null).Select(static m => (m.Name, m.Value!))))); // null values were filtered out
 }

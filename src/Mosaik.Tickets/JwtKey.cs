@@ -37,8 +37,8 @@ public sealed class JwtKey
     public string Algorithm { get; }
 
     /// <summary>
-    /// The fingerprint that represents this key in group ids. A private key and its public key have the same
-    /// fingerprint.
+    /// A hash of the key. It is an input to the id of any group that validates tokens with this key. A private key and its public key have
+    /// the same fingerprint.
     /// </summary>
     public UniqueId Fingerprint { get; }
 
@@ -157,7 +157,7 @@ public sealed class JwtKey
         }
         catch (Exception e) when (e is ArgumentException or CryptographicException)
         {
-            return false; // the signature has the wrong length or is not less than the modulus
+            return false; // the signature is malformed: it has the wrong length or is out of range for the key
         }
     }
 

@@ -10,8 +10,8 @@ namespace Mosaik.Tickets;
 /// Renews the token in a node's peer entry, so that the node's connections stay authorized when a token expires.
 /// </summary>
 /// <remarks>
-/// A new token is requested halfway through the current token's lifetime, and failed requests are retried. The previous
-/// token stays published for up to a minute, for peers whose clocks are behind. Other tickets of the node are not
+/// A new token is requested halfway through the current token's lifetime, and failed requests are retried. The previous token stays
+/// published for up to a minute, because a peer whose clock is behind may not accept the new token yet. The node's other tickets are not
 /// affected.
 /// </remarks>
 public sealed class JwtRenewal : IAsyncDisposable
@@ -87,7 +87,8 @@ public sealed class JwtRenewal : IAsyncDisposable
         {
             while (expiration.Time is { } at)
             {
-                // Wait in steps: the monotonic clock pauses while the host is suspended, but tokens expire by wall-clock time.
+                // Wait in short intervals and recheck the wall clock. Tokens expire by wall-clock time, but timers pause while the host is
+                // suspended.
                 var now = _node.TimeProvider.GetUtcNow();
                 var due = now + ((at - now) / 2);
                 do

@@ -12,10 +12,10 @@ namespace Mosaik.Tickets;
 /// thread-safe.
 /// </summary>
 /// <remarks>
-/// All properties except <see cref="AcceptIf"/>, <see cref="AllowSharedTokens"/> and <see cref="TimeProvider"/>
-/// are part of the id of a group that uses
-/// the validator, including the order of list items, as with <c>Jwt</c> in Rust mosaik. Each node validates times
-/// against its own clock, in whole seconds and with no allowance for clock skew.
+/// If a group uses this validator, the validator's settings are hashed into the group id, as in Rust mosaik. Changing a setting, or even
+/// reordering a list, therefore creates a different group. The exceptions are <see cref="AcceptIf"/>, <see cref="AllowSharedTokens"/> and
+/// <see cref="TimeProvider"/>. Each node validates time claims against its own clock, in whole seconds and with no allowance for clock
+/// skew.
 /// </remarks>
 public sealed record JwtValidator : ITicketValidator, ITicketWarning
 {
@@ -35,8 +35,8 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
     }
 
     /// <summary>
-    /// Creates a validator that uses the current keys of an identity provider. The provider's issuer is part of group
-    /// ids, but its keys are not.
+    /// Creates a validator that uses the current keys of an identity provider. Group ids depend on the provider's issuer but not on its
+    /// keys, so key rotation does not change them.
     /// </summary>
     /// <param name="provider">The identity provider. Its issuer becomes the only item in <see cref="Issuers"/>.</param>
     public JwtValidator(IdentityProvider provider)
@@ -69,8 +69,8 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
     public string? NodeClaim { get; init; }
 
     /// <summary>
-    /// Confirms that <see cref="Subject"/> is meant to admit every node that copies a token. The default is false, with
-    /// which a node logs a warning if <see cref="Subject"/> is set without <see cref="NodeClaim"/>.
+    /// Whether to suppress the warning that is logged when <see cref="Subject"/> is set without <see cref="NodeClaim"/>. That configuration
+    /// admits any node that copies a valid token. Set this property to true if that is intended. The default is false.
     /// </summary>
     public bool AllowSharedTokens { get; init; }
 
@@ -100,8 +100,8 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
     public TimeSpan? MaxAge { get; init => field = Seconds(value, nameof(MaxAge)); }
 
     /// <summary>
-    /// An optional final check for tokens that pass all other checks, for example that a list contains a role. It must
-    /// be fast and thread-safe.
+    /// An optional custom check that runs after all other checks have passed, for example to require a role claim. The callback must be
+    /// fast and thread-safe.
     /// </summary>
     public Func<JsonWebToken, bool>? AcceptIf { get; init; }
 
@@ -219,7 +219,8 @@ public sealed record JwtValidator : ITicketValidator, ITicketWarning
         if (now - issued > MaxAge)
             return FormatInvariant($"was issued at {issued:u}, which exceeds the maximum age of {MaxAge}");
 
-        // Expire the ticket when it exceeds MaxAge, so that links close without waiting for the next peer entry.
+        // Cap the expiration at the time when the token exceeds MaxAge. Connections then close at that time, instead of when the peer next
+        // updates its entry.
         if (MaxAge is { } age && issued is { } start && age < (expires ?? DateTimeOffset.MaxValue) - start - TimeSpan.FromSeconds(1))
             expires = start + age + TimeSpan.FromSeconds(1);
         expiration = expires is { } time ? Expiration.At(time) : Expiration.Never;

@@ -53,7 +53,9 @@ internal sealed record SignedToken(JsonWebToken Token, JsonElement Claims, byte[
         && (value.ValueKind == JsonValueKind.Array ? value.EnumerateArray().Any(item => EqualsString(item, text)) : EqualsString(value, text));
 
     /// <summary>Reads a time claim. A missing claim succeeds with null.</summary>
-    /// <returns>False if it is not a number of seconds from 1970 to the year 9999. RFC 7519 §2 allows fractions.</returns>
+    /// <returns>
+    /// False if the claim is not a Unix time in seconds between the years 1970 and 9999. Fractional seconds are accepted (RFC 7519 §2).
+    /// </returns>
     public bool TryGetTime(string name, out DateTimeOffset? time)
     {
         time = null;

@@ -9,7 +9,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Mainline.Driver;
 
-/// <summary>A node of the Mainline DHT: one socket and one loop that owns the <see cref="DhtCore"/>.</summary>
+/// <summary>
+/// A node of the BitTorrent Mainline DHT. Connects a UDP socket to a <see cref="DhtCore"/>, which is accessed only from the node's event
+/// loop.
+/// </summary>
 internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
 {
     private const int InboxCapacity = 1024; // datagrams and calls; excess datagrams are dropped
@@ -36,7 +39,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         _inbox = new Mailbox<Action<TimeSpan>>(InboxCapacity, options.Scheduler);
         _wake = new Signal(options.Scheduler, options.TimeProvider);
         _core = new DhtCore(options.Settings, options.Random, TimeSpan.Zero);
-        using (CallerContext.Leave()) // the socket's thread outlives this call
+        using (CallerContext.Leave()) // the socket's thread must not inherit the caller's execution context
         {
             _socket = options.SocketFactory?.Invoke(options.Bind) ?? UdpSocketDriver.Open(options.Bind, dualStack: false, NullLogger.Instance);
             _socket.Start(this);
@@ -52,7 +55,9 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
 
     private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);
 
-    /// <summary>Looks up the local node id to find the closest nodes. In server mode, this also makes the node known to them.</summary>
+    /// <summary>
+    /// Joins the DHT by looking up the nodes closest to the local node id. In server mode, the queried nodes also learn about this node.
+    /// </summary>
     /// <returns>The number of nodes that responded.</returns>
     public async ValueTask<int> JoinAsync(CancellationToken cancellationToken = default)
     {
@@ -63,7 +68,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
             cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>The most recent item under a key; null if no node has one.</summary>
+    /// <summary>Looks up the most recent item published under <paramref name="publicKey"/>. Returns null if no item is found.</summary>
     /// <exception cref="ObjectDisposedException">The node has stopped.</exception>
     public async ValueTask<MutableItem?> GetMostRecentAsync(ReadOnlyMemory<byte> publicKey, CancellationToken cancellationToken = default)
     {
@@ -74,7 +79,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
 
     /// <summary>Publishes an item.</summary>
     /// <param name="item">The item.</param>
-    /// <param name="cas">The sequence number of the item that it replaces; null replaces any older one.</param>
+    /// <param name="cas">The expected sequence number of the stored item (compare-and-swap), or null to replace any older item.</param>
     /// <param name="cancellationToken">Cancels the wait. The item may still be published.</param>
     /// <exception cref="ObjectDisposedException">The node has stopped.</exception>
     public async ValueTask<PutResult> PutAsync(MutableItem item, long? cas, CancellationToken cancellationToken = default)
@@ -127,7 +132,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         return await result.WaitAsync(linked.Token).ConfigureAwait(false);
     }
 
-    /// <summary>Resolves the bootstrap host names. Every call repeats this until the routing table contains a node.</summary>
+    /// <summary>Resolves the bootstrap host names. Runs before every DHT operation while the routing table is empty.</summary>
     private async ValueTask ResolveBootstrapNodesAsync(CancellationToken cancellationToken)
     {
         var found = new List<IPEndPoint>();
@@ -145,7 +150,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
     private static async ValueTask<IEnumerable<IPEndPoint>> ResolveAsync(string node, CancellationToken cancellationToken)
     {
         var colon = node.LastIndexOf(':');
-        var port = int.Parse(node.AsSpan(colon + 1), CultureInfo.InvariantCulture); // validated with the options
+        var port = int.Parse(node.AsSpan(colon + 1), CultureInfo.InvariantCulture); // the format was checked when the options were validated
         try
         {
             var addresses = await Dns.GetHostAddressesAsync(node[..colon], AddressFamily.InterNetwork, cancellationToken)
@@ -166,7 +171,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
         }
         finally
         {
-            Stop(); // releases pending callers, however the loop exited
+            Stop(); // cancels pending calls, even if the loop threw an exception
         }
     }
 
@@ -182,7 +187,7 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
             Volatile.Write(ref _knownNodes, _core.Table.Count);
             var sleep = _core.NextTimeout - Now;
             sleep = sleep < MaxSleep ? sleep : MaxSleep;
-            // Timers round down to milliseconds; a loop that wakes too early would spin.
+            // Round the delay up. Timers truncate to milliseconds, so the loop would otherwise wake too early and spin.
             await _wake.WaitAsync(TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(sleep.TotalMilliseconds)))).ConfigureAwait(false);
         }
     }

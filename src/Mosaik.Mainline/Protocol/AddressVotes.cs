@@ -10,7 +10,10 @@ internal sealed class AddressVotes
 
     private readonly Dictionary<IPAddress, IPAddress> _votes = [];
 
-    /// <summary>Records a vote. Returns the voted address if it has the majority of at least 8 votes, otherwise null.</summary>
+    /// <summary>
+    /// Records that <paramref name="voter"/> reported <paramref name="vote"/> as this node's address. Returns the reported address if at
+    /// least 8 votes have been cast and more than half of them agree on it. Otherwise returns null.
+    /// </summary>
     public IPAddress? Add(IPAddress voter, IPAddress vote)
     {
         if (_votes.Count >= MaxVotes)

@@ -1,6 +1,6 @@
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>A value of bencode, the format of BitTorrent's messages (BEP 3).</summary>
+/// <summary>A value in bencode, the serialization format of BitTorrent messages (BEP 3).</summary>
 internal abstract record BencodeValue
 {
     private BencodeValue()

@@ -9,7 +9,7 @@ internal sealed partial class DhtCore
     {
         if (!_settings.IsServer)
             return;
-        var arguments = query.Body!; // queries have arguments
+        var arguments = query.Body!; // not null: every query has arguments
         var id = NodeId.Read(arguments.GetBytes("id"));
         var target = NodeId.Read(arguments.GetBytes("target"));
         var values = new BencodeValue.Dictionary().With("id", _table.LocalId.ToArray());
@@ -46,8 +46,8 @@ internal sealed partial class DhtCore
         };
         Outgoing.Enqueue((from, response.Write()));
 
-        // Ping an unknown sender, so that it enters the routing table if it responds. A ping never triggers a ping, or two nodes could ping
-        // each other indefinitely.
+        // Ping an unknown sender, so that the sender is added to the routing table if it responds. Skip this if the query was itself a
+        // ping, because two nodes could otherwise ping each other indefinitely.
         if (id is { } senderId && query.Method != "ping" && !query.IsReadOnly && _pings.Count < RoutingTable.BucketSize && !_table.Nodes.Any(n => n.Id == senderId))
             _pings.Enqueue(from);
     }
@@ -67,7 +67,7 @@ internal sealed partial class DhtCore
             return KrpcError.BadToken;
         if (arguments.GetBytes("k") is not { Length: 32 } key || arguments.GetBytes("sig") is not { Length: 64 } signature
             || arguments.GetBytes("v") is not { } value || arguments.GetInteger("seq") is not { } sequence)
-            return KrpcError.Malformed; // also for immutable items and values other than byte strings, which Mosaik does not need
+            return KrpcError.Malformed; // this also rejects immutable items and non-string values, which Mosaik does not use
         var salt = arguments.GetBytes("salt") ?? default;
         var item = new MutableItem(key.ToArray(), salt.ToArray(), sequence, value.ToArray(), signature.ToArray());
         return NodeId.Read(arguments.GetBytes("target")) is { } target && target != item.Target

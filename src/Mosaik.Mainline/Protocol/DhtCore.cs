@@ -6,8 +6,9 @@ namespace Mosaik.Mainline.Protocol;
 
 /// <summary>A Mainline DHT node (BEP 5, 42, 43, 44). It looks up and publishes mutable items and, in server mode, answers queries.</summary>
 /// <remarks>
-/// <para>This class does no I/O. The caller passes in datagrams and the time, and drains <see cref="Outgoing"/>. Callbacks deliver
-/// results.</para> <para>A response must match the query's endpoint and transaction id. Messages over 2,048 bytes are ignored.</para>
+/// <para>This class does no I/O. The caller passes in received datagrams and the current time, and sends the datagrams in
+/// <see cref="Outgoing"/>. Results are delivered through callbacks.</para>
+/// <para>A response must match the query's endpoint and transaction id. Messages over 2,048 bytes are ignored.</para>
 /// </remarks>
 internal sealed partial class DhtCore
 {
@@ -81,7 +82,7 @@ internal sealed partial class DhtCore
 
     /// <summary>Publishes an item.</summary>
     /// <param name="item">The item.</param>
-    /// <param name="cas">The sequence number of the item that it replaces; null replaces any older one.</param>
+    /// <param name="cas">The expected sequence number of the stored item (compare-and-swap), or null to replace any older item.</param>
     /// <param name="completed">Receives the result.</param>
     /// <param name="now">The monotonic time.</param>
     public void Publish(MutableItem item, long? cas, Action<PutResult> completed, TimeSpan now)
@@ -208,7 +209,7 @@ internal sealed partial class DhtCore
         }
 
         if (known >= RoutingTable.BucketSize)
-            return; // with fewer known nodes, all could be offline, so bootstrap nodes are added
+            return; // bootstrap nodes are needed only if so few nodes are known that all could be offline
         foreach (var start in Bootstrap)
             lookup.AddBootstrapNode(start);
     }
@@ -250,7 +251,7 @@ internal sealed partial class DhtCore
         var nodes = lookup.Responders.ToArray();
         foreach (var (node, token) in nodes)
         {
-            // BEP 44 defines no target for put, but the Rust crate mainline rejects the query without it.
+            // BEP 44 defines no "target" argument for put queries, but the Rust crate "mainline" requires the argument.
             var arguments = new BencodeValue.Dictionary()
                 .With("target", lookup.Target.ToArray()).With("token", token).With("k", item.PublicKey).With("v", item.Value)
                 .With("sig", item.Signature).With("seq", item.Sequence).With("cas", publication.Cas)

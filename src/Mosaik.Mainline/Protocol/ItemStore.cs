@@ -4,7 +4,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>Stores items for other nodes, and issues the write tokens that a put requires.</summary>
+/// <summary>Stores DHT items for other nodes, and issues the write tokens that those nodes must include in their put queries.</summary>
 /// <remarks>A token proves that the publisher can receive datagrams at its source address. It is valid for 5 to 10 minutes.</remarks>
 internal sealed class ItemStore(RandomSource random)
 {
@@ -54,10 +54,13 @@ internal sealed class ItemStore(RandomSource random)
         return null;
     }
 
-    /// <summary>Returns the write token for an address, after rotating the secret if that is due.</summary>
+    /// <summary>
+    /// Returns the write token for an address. First rotates the secret from which tokens are derived, if the secret has expired.
+    /// </summary>
     public byte[] TokenFor(IPAddress address, TimeSpan now)
     {
-        // Periods are fixed, so that a late rotation on an idle node does not extend the life of a token.
+        // The secret is rotated lazily, but the rotation periods have fixed boundaries. Tokens therefore expire on time even if the node is
+        // idle.
         var period = now.Ticks / SecretLifetime.Ticks;
         if (period > _period)
         {

@@ -9,7 +9,7 @@ internal sealed record KrpcMessage
     public const int MaxLength = 2048;
 
     private const int MaxTransactionLength = 16;
-    private const int VersionLength = 4; // Rust's mainline drops messages with another length
+    private const int VersionLength = 4; // the Rust crate "mainline" drops messages whose version has another length
 
     /// <summary>The transaction id, which the response echoes. The Rust crate <c>mainline</c> accepts only 4-byte ids.</summary>
     public required ReadOnlyMemory<byte> TransactionId { get; init; }
@@ -26,7 +26,7 @@ internal sealed record KrpcMessage
     /// <summary>The sender's client version.</summary>
     public ReadOnlyMemory<byte>? Version { get; init; }
 
-    /// <summary>In responses, the source endpoint of the query in its 6-byte encoding.</summary>
+    /// <summary>In a response, the requester's IP address and port as observed by the responder, encoded in 6 bytes.</summary>
     public ReadOnlyMemory<byte>? Requester { get; init; }
 
     /// <summary>Whether the sender answers no queries and must not be added to a routing table (BEP 43).</summary>

@@ -4,8 +4,9 @@ namespace Mosaik.Mainline.Protocol;
 
 /// <summary>An iterative Kademlia lookup: queries the nodes closest to a target for closer nodes, until no closer node is found.</summary>
 /// <remarks>
-/// Candidates with secure ids (BEP 42) rank first, then candidates closer to the target. The lookup queries the best 20 that have not
-/// failed. Once they have all responded, the 20 closest nodes that returned a write token are responsible for storing the item.
+/// Candidates whose id is valid for their IP address ("secure" in BEP 42) rank first. Ties are ranked by distance to the target. The lookup
+/// queries the 20 best candidates that have not failed, and finishes when all of them have responded. An item can then be stored on the 20
+/// closest nodes that returned a write token.
 /// </remarks>
 internal sealed class Lookup
 {
@@ -19,7 +20,7 @@ internal sealed class Lookup
 
     /// <summary>Creates a lookup without candidates.</summary>
     /// <param name="target">The id to look up.</param>
-    /// <param name="publicKey">The key of the item to fetch, or null to find only nodes.</param>
+    /// <param name="publicKey">The public key of the item to fetch, or null to look up nodes without fetching an item.</param>
     /// <param name="salt">The item's salt.</param>
     public Lookup(NodeId target, ReadOnlyMemory<byte>? publicKey = null, ReadOnlyMemory<byte> salt = default)
     {
@@ -86,12 +87,12 @@ internal sealed class Lookup
     {
         InFlight--;
         ResponseCount++;
-        Remove(from.EndPoint); // its real id may differ from the id that another node reported
+        Remove(from.EndPoint); // re-rank the responder: its actual id may differ from the id that another node reported
         if (RoutingTable.IsWithinAddressLimit(_candidates.Select(static c => c.Node), from))
             Insert(new Candidate(from) { IsQueried = true });
         if (token is { } writeToken)
             _responders.Add((from, writeToken));
-        // A node with a public address must not be able to direct queries to private addresses.
+        // Ignore private addresses that a public node reports. Otherwise any internet host could direct queries into the local network.
         foreach (var node in nodes.Where(n => !NodeId.IsPrivate(n.EndPoint.Address) || NodeId.IsPrivate(from.EndPoint.Address)))
             AddCandidate(node);
         if (item is not null && item.IsMoreRecentThan(Item) && item.IsValid())

@@ -5,10 +5,10 @@ using Mosaik.Quic.Crypto;
 
 namespace Mosaik.Mainline.Protocol;
 
-/// <summary>A signed value that only the holder of a key can change (BEP 44); the value is a string of bytes.</summary>
+/// <summary>A signed byte string in the DHT that only the holder of the private key can update (BEP 44).</summary>
 /// <param name="PublicKey">The Ed25519 key, 32 bytes.</param>
-/// <param name="Salt">Distinguishes several items of one key; usually empty.</param>
-/// <param name="Sequence">Grows with every change.</param>
+/// <param name="Salt">Distinguishes items that are published under the same public key. Usually empty.</param>
+/// <param name="Sequence">The sequence number, which increases with every update.</param>
 /// <param name="Value">The value.</param>
 /// <param name="Signature">The signature, 64 bytes.</param>
 internal sealed record MutableItem(
@@ -35,7 +35,7 @@ internal sealed record MutableItem(
     }
 
     /// <summary>Signs a value.</summary>
-    /// <param name="seed">The secret key.</param>
+    /// <param name="seed">The Ed25519 private key.</param>
     /// <param name="value">The value.</param>
     /// <param name="sequence">Must be greater than the sequence number of the previous item.</param>
     /// <param name="salt">The salt.</param>

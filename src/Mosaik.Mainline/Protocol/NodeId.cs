@@ -33,7 +33,8 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
     }
 
     /// <summary>
-    /// Creates a random id that is valid for an IP address. BEP 42 ties ids to addresses, so nodes cannot choose their position.
+    /// Creates a random id that is valid for an IP address. BEP 42 derives the id's prefix from the address, so that an attacker cannot
+    /// choose a position in the key space.
     /// </summary>
     public static NodeId CreateSecure(IPAddress address, RandomSource random)
     {
@@ -47,13 +48,16 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
     public bool IsSecureFor(IPAddress address) =>
         IsPrivate(address) || (uint)(High >> 96) >> (32 - SecureBits) == PrefixOf(address, (byte)Low) >> (32 - SecureBits);
 
-    /// <summary>Whether the first 21 bits are the same.</summary>
+    /// <summary>Whether both ids have the same first 21 bits, which BEP 42 derives from the IP address.</summary>
     public bool HasSameSecurePrefix(NodeId other) => (High ^ other.High) >> (128 - SecureBits) == 0;
 
     /// <summary>Returns the XOR distance.</summary>
     public NodeId DistanceTo(NodeId other) => new(High ^ other.High, Low ^ other.Low);
 
-    /// <summary>Returns the bucket index: 160 minus the length of the common prefix in bits, so 0 for equal ids.</summary>
+    /// <summary>
+    /// Returns the index of the routing table bucket for <paramref name="other"/>: 160 minus the number of leading bits that the two ids
+    /// share.
+    /// </summary>
     public int BucketOf(NodeId other)
     {
         var distance = DistanceTo(other);
@@ -70,7 +74,7 @@ internal readonly record struct NodeId(UInt128 High, uint Low)
         return bytes;
     }
 
-    /// <summary>CRC32C of an address and the last byte of the id.</summary>
+    /// <summary>Computes the BEP 42 id prefix: the CRC32C of the masked IP address combined with 3 bits from the id's last byte.</summary>
     internal static uint PrefixOf(IPAddress address, byte last)
     {
         var masked = BinaryPrimitives.ReadUInt32BigEndian(address.GetAddressBytes()) & AddressMask;

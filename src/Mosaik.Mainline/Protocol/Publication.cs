@@ -11,7 +11,7 @@ internal sealed class Publication(MutableItem item, long? cas)
 
     public MutableItem Item { get; } = item;
 
-    /// <summary>The sequence number of the item that it replaces; null replaces any older one.</summary>
+    /// <summary>The expected sequence number of the stored item (compare-and-swap), or null to replace any older item.</summary>
     public long? Cas { get; } = cas;
 
     /// <summary>The result, or null while the publication is in progress.</summary>

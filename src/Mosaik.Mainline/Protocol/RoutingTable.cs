@@ -2,12 +2,13 @@ namespace Mosaik.Mainline.Protocol;
 
 /// <summary>The Kademlia routing table: known nodes, in buckets by their distance from the local id.</summary>
 /// <remarks>
-/// The table contains only nodes that have responded. One IP address may have one node with an insecure id or 8 with secure ids (BEP 42),
-/// so that one host cannot fill the table. A full bucket accepts a new node only by evicting a node not seen for 15 minutes.
+/// The table contains only nodes that have responded to a query. To prevent one host from filling the table, each IP address is limited to
+/// one node, or to 8 nodes if their ids are valid for the address ("secure" in BEP 42). A full bucket accepts a new node only if it can
+/// evict a node that has not responded for 15 minutes.
 /// </remarks>
 internal sealed class RoutingTable(NodeId localId)
 {
-    /// <summary>Kademlia's k: the number of nodes per bucket and per response, and the number that store an item.</summary>
+    /// <summary>Kademlia's k: the maximum number of nodes in a bucket or response, and the replication factor for items.</summary>
     public const int BucketSize = 20;
 
     public static readonly TimeSpan StaleAfter = TimeSpan.FromMinutes(15);
@@ -53,7 +54,10 @@ internal sealed class RoutingTable(NodeId localId)
 
     public IEnumerable<DhtContact> Closest(NodeId target) => Nodes.OrderBy(n => n.Id.DistanceTo(target).SortKey).Take(BucketSize);
 
-    /// <summary>Removes stale nodes. Returns the nodes to ping: those not seen within <paramref name="pingAfter"/>.</summary>
+    /// <summary>
+    /// Removes stale nodes. Returns the remaining nodes that need a ping because they have been silent for longer than
+    /// <paramref name="pingAfter"/>.
+    /// </summary>
     public DhtContact[] Prune(TimeSpan now, TimeSpan pingAfter)
     {
         foreach (var bucket in _buckets)

@@ -5,7 +5,9 @@ internal interface IMulticast : IAsyncDisposable
 {
     /// <summary>Starts receiving.</summary>
     /// <param name="received">Called for each datagram, on any thread.</param>
-    /// <param name="changed">Called, on any thread, when the result of <see cref="Join"/> may have changed.</param>
+    /// <param name="changed">
+    /// Called on any thread when the network interfaces may have changed, so that <see cref="Join"/> should be called again.
+    /// </param>
     void Start(Action<MulticastDatagram> received, Action changed);
 
     /// <summary>Joins the mDNS multicast groups on every interface that supports it.</summary>

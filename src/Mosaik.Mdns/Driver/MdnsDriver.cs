@@ -12,7 +12,9 @@ internal sealed class MdnsDriver : IAsyncDisposable
 
     private static readonly TimeSpan MaxSleep = TimeSpan.FromMinutes(1);
 
-    /// <summary>Debounces interface changes, which come in bursts. A failed socket is reopened after the same delay.</summary>
+    /// <summary>
+    /// The delay before rejoining the multicast groups after an interface change or socket failure. The delay coalesces bursts of changes.
+    /// </summary>
     private static readonly TimeSpan RejoinDelay = TimeSpan.FromMilliseconds(200);
 
     private readonly MdnsOptions _options;
@@ -115,7 +117,7 @@ internal sealed class MdnsDriver : IAsyncDisposable
         }
     }
 
-    /// <summary>Timers round down to milliseconds; a loop that wakes too early would spin.</summary>
+    /// <summary>Rounds a delay up to whole milliseconds. Timers truncate, so the loop would otherwise wake too early and spin.</summary>
     private static TimeSpan RoundUp(TimeSpan time) => TimeSpan.FromMilliseconds(Math.Max(0, Math.Ceiling(time.TotalMilliseconds)));
 
     private void Join()
@@ -139,7 +141,7 @@ internal sealed class MdnsDriver : IAsyncDisposable
         catch (Exception e) when (e is SocketException or NetworkInformationException)
         {
             _networks.Clear();
-            _joinAt = Now + MaxSleep; // the port may be free then
+            _joinAt = Now + MaxSleep; // retry later, in case the mDNS port becomes available
             ReportAvailability(e);
         }
     }

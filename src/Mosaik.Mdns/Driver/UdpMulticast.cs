@@ -6,7 +6,7 @@ using Mosaik.Mdns.Protocol;
 namespace Mosaik.Mdns.Driver;
 
 /// <summary>Multicast over UDP, with one socket per IP version. The sockets share the mDNS port with other programs.</summary>
-/// <param name="interfaces">Names of the interfaces to use; null for all but loopback.</param>
+/// <param name="interfaces">The names of the interfaces to use, or null to use all interfaces except loopback.</param>
 /// <param name="port">The port. Only tests override it.</param>
 internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = null, int port = UdpMulticast.MdnsPort) : IMulticast
 {
@@ -129,7 +129,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         }
         catch (SocketException)
         {
-            return false; // an interface without multicast
+            return false; // the interface does not support multicast
         }
 
         return _joined.Add(network);
@@ -164,7 +164,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
 
     private async Task ReceiveAsync(Socket socket, bool isIpv6)
     {
-        await Task.Yield(); // the caller holds the lock
+        await Task.Yield(); // leave the caller's thread, which holds the lock
         var buffer = new byte[MdnsMessage.MaxReceiveLength];
         var anyEndPoint = new IPEndPoint(isIpv6 ? IPAddress.IPv6Any : IPAddress.Any, 0);
         while (true)

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Mdns.Protocol;
 
-/// <summary>Reads a DNS message (RFC 1035 §4.1). Every method returns false where the message is malformed.</summary>
+/// <summary>Reads a DNS message (RFC 1035 §4.1). Every method returns false if the message is malformed.</summary>
 /// <param name="message">The whole message.</param>
 internal ref struct DnsReader(ReadOnlySpan<byte> message)
 {
@@ -49,8 +49,8 @@ internal ref struct DnsReader(ReadOnlySpan<byte> message)
     }
 
     /// <summary>
-    /// Reads a possibly compressed name as Latin-1. A dot inside a label (only other services use them) is replaced by NUL, so that it
-    /// cannot be mistaken for a label separator.
+    /// Reads a domain name as Latin-1, following compression pointers. Other mDNS services may use labels that contain dots. Such dots are
+    /// replaced by NUL, so that they cannot be mistaken for label separators.
     /// </summary>
     /// <param name="name">The dot-separated labels, without a trailing dot; empty for the root.</param>
     public bool TryReadName(out string name)

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace Mosaik.Mdns.Protocol;
 
-/// <summary>The strings of a TXT record, of which most have the form <c>key=value</c> (RFC 6763 §6).</summary>
+/// <summary>Parses the strings of a DNS TXT record, which usually have the form <c>key=value</c> (RFC 6763 §6).</summary>
 internal static class DnsTxtStrings
 {
     /// <summary>The maximum size of a written string, in bytes.</summary>

@@ -1,6 +1,6 @@
 namespace Mosaik.Mdns.Protocol;
 
-/// <summary>Types of records (RFC 1035 §3.2.2, RFC 3596, RFC 2782), and the one class that is used.</summary>
+/// <summary>Constants for DNS record types (RFC 1035 §3.2.2, RFC 3596, RFC 2782) and for the Internet record class.</summary>
 internal static class DnsType
 {
     public const ushort A = 1;
@@ -10,7 +10,8 @@ internal static class DnsType
     public const ushort Srv = 33;
 
     /// <summary>
-    /// The class IN. mDNS defines the top bit of the class as a flag, but peers do not support it and skip records that set it.
+    /// The Internet class (IN). mDNS defines the top bit of the class field as a flag. The flag is never set here, because peers ignore
+    /// records that have the flag.
     /// </summary>
     public const ushort Internet = 1;
 }

@@ -54,11 +54,11 @@ internal sealed class DnsWriter
         _bytes.Add(0);
     }
 
-    /// <summary>Writes a record of the class Internet.</summary>
+    /// <summary>Writes a resource record with the Internet class (IN).</summary>
     /// <param name="name">The owner name.</param>
     /// <param name="type">The type.</param>
-    /// <param name="timeToLive">In seconds.</param>
-    /// <param name="writeData">Writes the data; its length is filled in.</param>
+    /// <param name="timeToLive">The time to live, in seconds.</param>
+    /// <param name="writeData">A callback that writes the record's data. This method fills in the data length afterward.</param>
     public void WriteRecord(string name, ushort type, uint timeToLive, Action<DnsWriter> writeData)
     {
         WriteName(name);

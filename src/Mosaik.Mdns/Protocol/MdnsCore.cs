@@ -2,15 +2,16 @@ namespace Mosaik.Mdns.Protocol;
 
 /// <summary>Schedules a node's mDNS queries and responses on one network interface.</summary>
 /// <remarks>
-/// <para>The nodes share the load. Each queries after a random delay that grows with the number of nodes, unless it receives a query first.
-/// After a query, each node schedules a response at a random time, and suppresses it if two other nodes respond first. A node that has
-/// responded adds a backoff for the next rounds, so that all nodes get a turn.</para> <para>The query interval is 0.7 s for 10 s after an
-/// event (startup, address change or peer lookup), or for 60 s if the node has no neighbors. Otherwise it is 10 s.</para> <para>This class
-/// does no I/O and reads no clock. Call <see cref="TakeDue"/> at <see cref="NextTimeout"/>.</para>
+/// <para>The schedule limits the total multicast traffic. Each node sends a query after a random delay that grows with the number of nodes,
+/// unless it receives a query first. After a query, each node schedules a response at a random time, and cancels the response if two other
+/// nodes respond first. A node that has responded delays its responses to the next queries, so that every node eventually responds.</para>
+/// <para>An idle node queries every 10 s. Startup, an address change or a peer lookup makes the node active, which shortens the interval to
+/// 0.7 s. The node stays active for 10 s, or for 60 s if it has no gossip neighbors.</para>
+/// <para>This class does no I/O and reads no clock. Call <see cref="TakeDue"/> at <see cref="NextTimeout"/>.</para>
 /// </remarks>
 internal sealed class MdnsCore
 {
-    private const int ResponsesPerQuery = 2; // 2.5 responses per second times the query interval, rounded up
+    private const int ResponsesPerQuery = 2; // the target rate (2.5 responses/s) times the 0.7 s query interval, rounded up
     private const int MaxBackoffSteps = 10;
 
     private static readonly TimeSpan ActiveInterval = TimeSpan.FromSeconds(0.7);
@@ -53,7 +54,7 @@ internal sealed class MdnsCore
     /// <summary>The time at which <see cref="TakeDue"/> must be called next.</summary>
     public TimeSpan NextTimeout { get; private set; }
 
-    /// <summary>The number of other nodes known on this interface, but at least 1, because it scales the delays.</summary>
+    /// <summary>The number of other nodes known on this interface. The minimum is 1, because delays are multiplied by this value.</summary>
     public int NodeCount => Math.Max(1, _known.Count);
 
     /// <summary>Returns how long an announcement received at <paramref name="now"/> stays valid.</summary>
@@ -71,14 +72,14 @@ internal sealed class MdnsCore
             ScheduleQuery(now);
     }
 
-    /// <summary>Handles a query, which may be this node's own.</summary>
+    /// <summary>Handles a received query. Because of multicast loopback, the sender may be this node.</summary>
     public void OnQuery(bool overIpv6, TimeSpan now)
     {
         if (!_isResponsePending)
             ScheduleResponse(overIpv6, now);
     }
 
-    /// <summary>Handles a response. Returns true if the node is new or its endpoints changed.</summary>
+    /// <summary>Handles a received response. Returns true if the sender is new or has changed its endpoints.</summary>
     public bool OnResponse(MdnsAnnouncement announcement, TimeSpan now)
     {
         if (announcement.Instance == _self)

@@ -4,12 +4,13 @@ using System.Text;
 namespace Mosaik.Mdns.Protocol;
 
 /// <summary>
-/// Encodes and decodes the two mDNS messages of iroh's <c>swarm-discovery</c>: a query for the service, and a response with a node's ports
-/// (SRV), attributes (TXT) and addresses (A, AAAA).
+/// Encodes and decodes mDNS messages in the format of the Rust crate <c>swarm-discovery</c>, which iroh uses. A query asks for the service.
+/// A response lists a node's ports (SRV), attributes (TXT) and addresses (A, AAAA).
 /// </summary>
 /// <remarks>
-/// The format deviates from DNS-SD. Responses have no PTR record, and their TTL of 0 does not withdraw the record. Address records are
-/// accepted only in the additional section, with a name of the form <c>label.local</c>. The class is always exactly 1.
+/// The format deviates from DNS-SD. Responses have no PTR record. Records have a TTL of 0 but are still valid, whereas DNS-SD uses that TTL
+/// to withdraw a record. Address records are accepted only in the additional section, with a name of the form <c>label.local</c>. The
+/// record class is always 1 (IN), without flags.
 /// </remarks>
 internal static class MdnsMessage
 {
@@ -114,7 +115,7 @@ internal static class MdnsMessage
             {
                 data.WriteBytes([0, 0, 0, 0]); // priority and weight
                 data.WriteUInt16((ushort)port);
-                data.WriteName(HostOf(port), uncompressed: true); // RFC 2782 forbids pointers here
+                data.WriteName(HostOf(port), uncompressed: true); // RFC 2782 forbids name compression here
             });
         }
 
@@ -131,7 +132,7 @@ internal static class MdnsMessage
         string HostOf(int port) => $"{announcement.Instance}-{port}.{Local}";
     }
 
-    /// <summary>Whether others on the network can use the address.</summary>
+    /// <summary>Whether other hosts on the network can reach the address.</summary>
     private static bool ShouldAnnounce(IPAddress address) =>
         !IPAddress.IsLoopback(address) && !address.IsIPv6LinkLocal
         && address.GetAddressBytes() is not [169, 254, _, _];
@@ -150,7 +151,7 @@ internal static class MdnsMessage
             return true; // unrelated record
         if (!builders.TryGetValue(instance, out var builder))
             builders[instance] = builder = new AnnouncementBuilder();
-        var data = message[..(record.DataStart + record.DataLength)]; // names may refer to earlier bytes, but must not extend past the data
+        var data = message[..(record.DataStart + record.DataLength)]; // a name may point backward, but must not extend past this record
         if (record.Type == DnsType.Txt)
         {
             if (!DnsTxtStrings.TryRead(data[record.DataStart..], out var texts))

@@ -9,7 +9,7 @@ using Mosaik.Postcard.Converters;
 
 namespace Mosaik.Postcard.Building;
 
-/// <summary>The converters that need no type shape.</summary>
+/// <summary>The converters for primitive and framework types. These converters are predefined instead of built from PolyType metadata.</summary>
 internal static class BuiltInConverters
 {
     private static readonly FrozenDictionary<Type, PostcardConverter> ByType = new PostcardConverter[]
@@ -54,7 +54,7 @@ internal static class BuiltInConverters
         new ValueConverter<JsonArray, JsonNodeCodec<JsonArray>>(),
     }.ToFrozenDictionary(static c => c.Type);
 
-    /// <summary>The converter of a string that is an element of a collection and may be null.</summary>
+    /// <summary>The converter for nullable strings that are collection elements.</summary>
     public static PostcardConverter NullableString { get; } = new ValueConverter<string?, NullableStringCodec>();
 
     public static PostcardConverter? Find(Type type) => ByType.GetValueOrDefault(type);

@@ -70,7 +70,10 @@ internal sealed partial class ConverterBuilder
     // The visitor state for a collection whose elements are annotated as non-nullable.
     private static readonly object NoNulls = new();
 
-    /// <summary>A collection accepts null strings unless the member that holds it is annotated otherwise.</summary>
+    /// <summary>
+    /// Returns the converter for a collection's elements. String elements may be null, unless the property or field that holds the
+    /// collection annotates its elements as non-nullable.
+    /// </summary>
     private PostcardConverter<T> ElementConverterOf<TCollection, T>(ITypeShape<T> element, object? state)
     {
         if (!ReferenceEquals(state, NoNulls))
@@ -80,15 +83,17 @@ internal sealed partial class ConverterBuilder
                 : ConverterOf(element);
         }
 
-        // Annotations exist only for array elements and type arguments. This also stops the recursion for a collection of its own type.
+        // Nullability annotations apply only if the element type is an array element or a type argument of the collection. This check also
+        // prevents infinite recursion when a collection's element type is the collection type itself.
         var isAnnotated = typeof(TCollection).IsArray || typeof(TCollection).GenericTypeArguments.Contains(typeof(T));
         return isAnnotated ? ConverterWithoutNulls(element) : ConverterOf(element);
     }
 
-    // Bypasses the cache, which has one converter per run-time type.
+    // Builds a collection converter that rejects null strings. The converter cache is bypassed, because List<string> and List<string?> are
+    // the same run-time type and would share one cached converter.
     private PostcardConverter<T> ConverterWithoutNulls<T>(ITypeShape<T> shape) =>
         shape is IEnumerableTypeShape or IDictionaryTypeShape && HasStringArgument(typeof(T)) && !HasPredefinedConverter(shape)
-            ? (PostcardConverter<T>)shape.Accept(this, NoNulls)! // the builder returns converters
+            ? (PostcardConverter<T>)shape.Accept(this, NoNulls)! // not null: every Visit method returns a converter
             : ConverterOf(shape);
 
     private static bool HasStringArgument(Type type) =>

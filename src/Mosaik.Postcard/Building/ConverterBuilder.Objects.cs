@@ -9,7 +9,7 @@ namespace Mosaik.Postcard.Building;
 internal sealed partial class ConverterBuilder
 {
     // Computed properties are not serialized. A property that stores a value but cannot be set is rejected, because the value would be
-    // lost. Ambiguous properties are checked by ProbingConverter when values are written.
+    // lost. If metadata does not show whether a property is computed, ProbingConverter checks for data loss during serialization.
     public override object? VisitObject<T>(IObjectTypeShape<T> objectShape, object? state = null)
     {
         if (IsOptional(typeof(T)))
@@ -49,7 +49,7 @@ internal sealed partial class ConverterBuilder
         [
             .. objectShape.Properties.Where(p => p.HasGetter && !members.Exists(m => m.Property == p) && HiddenState.MayBeExposedBy(p))
                 .Select(p => (GetterProbe<T>)p.Accept(this, Probe)!), // VisitProperty returns a probe
-            .. members.Where(m => custom.Count == 0 && HiddenState.MayBeConvertedTwice(m)).Select(m => (GetterProbe<T>)m.Property.Accept(this, ExactProbe)!), // as above
+            .. members.Where(m => custom.Count == 0 && HiddenState.MayBeConvertedTwice(m)).Select(m => (GetterProbe<T>)m.Property.Accept(this, ExactProbe)!),
         ];
         return probes.Length == 0 ? converter : new ProbingConverter<T>(converter, probes);
     }
@@ -131,7 +131,8 @@ internal sealed partial class ConverterBuilder
     private static readonly object OptionalValue = new();
     private static readonly object Probe = new(), ExactProbe = new();
 
-    // The visitor state for a union case. A case without members is identified by its tag, which is its only hidden state (as in F#).
+    // The visitor state for a union case that is represented by the union type itself, as in F#. Such a case skips the check for lost
+    // private state, because its only private state is the tag, which the union converter serializes.
     private static readonly object Variant = new();
 
     private static object CreateReader<TOwner, T>(Setter<TOwner, T> setter, PostcardConverter<T> converter, bool isOption) =>
@@ -157,7 +158,8 @@ internal sealed partial class ConverterBuilder
             };
         }
 
-        // A nullable member that is missing from older data becomes null regardless of its initializer, so no constructor has to run.
+        // If data from an older version lacks a nullable member, the member is read as null even if it has an initializer. This avoids
+        // running the constructor to find the default.
         if (isOption)
             return static (ref writer, _) => writer.WriteOption(false);
         if (property.PropertyType is IOptionalTypeShape || IsOptional(typeof(T)))
@@ -173,8 +175,9 @@ internal sealed partial class ConverterBuilder
 
     private static bool IsOptional(Type type) => type.IsGenericType && type.GetGenericTypeDefinition() == typeof(Optional<>);
 
-    // Annotations of type arguments are not part of a runtime type, and shape providers disagree on those of type
-    // parameters. So the elements of a tuple, and members declared as T (or T?) of a generic type, are never options.
+    // Whether a member is a nullable reference, which is encoded as a postcard option. Tuple elements and members declared as a type
+    // parameter (T or T?) never qualify, because their nullability is not reliably known: run-time types do not record the annotations of
+    // type arguments, and PolyType's shape providers report type parameters inconsistently.
     private static bool IsOption(IPropertyShape property) =>
         !property.PropertyType.Type.IsValueType
         && !property.IsGetterNonNullable
@@ -191,7 +194,7 @@ internal sealed partial class ConverterBuilder
         return (definition is PropertyInfo p ? p.PropertyType : ((FieldInfo)definition).FieldType).IsGenericParameter;
     }
 
-    // Types that the shape provider describes as empty objects, and that postcard cannot represent.
+    // Whether postcard has no encoding for the type. These types need an explicit check, because PolyType describes them as empty objects.
     private static bool IsUnmapped(Type type) =>
         type == typeof(object) || type == typeof(Half) || type == typeof(StringBuilder)
         || type.IsPointer || type.IsAssignableTo(typeof(Delegate)) || type.IsAssignableTo(typeof(Exception))

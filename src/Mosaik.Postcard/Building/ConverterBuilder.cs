@@ -6,12 +6,12 @@ using PolyType.Abstractions;
 namespace Mosaik.Postcard.Building;
 
 /// <summary>
-/// Builds the converter tree of a type by visiting its PolyType shape once. Unsupported types are rejected here, with the member path in
-/// the message, rather than when a value is written or read.
+/// Builds the converters for a type and its members by visiting the type's shape (its PolyType metadata). Unsupported types are rejected at
+/// this stage, before any value is written or read. The error message includes the path to the unsupported member.
 /// </summary>
 /// <remarks>
-/// Order of precedence for each type: a converter given to the serializer, one named by
-/// <see cref="PostcardConverterAttribute"/>, a built-in one, the shape.
+/// The builder uses the first available of: a converter registered with the serializer, a converter named by
+/// <see cref="PostcardConverterAttribute"/>, a built-in converter, and a converter generated from the shape.
 /// </remarks>
 internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardConverter> custom, ITypeShapeFunc self)
     : TypeShapeVisitor, ITypeShapeFunc
@@ -63,9 +63,10 @@ internal sealed partial class ConverterBuilder(FrozenDictionary<Type, PostcardCo
     public override object? VisitUnionCase<TUnionCase, TUnion>(
         IUnionCaseShape<TUnionCase, TUnion> unionCaseShape, object? state = null)
     {
-        // If the union type is itself a case, use its object shape, because the cached converter is the union's.
+        // If the union's base type is also one of its cases, build an object converter directly. The cache would return the union
+        // converter.
         var converter = typeof(TUnionCase) == typeof(TUnion)
-            ? (PostcardConverter<TUnionCase>)unionCaseShape.UnionCaseType.Accept(this, Variant)! // the builder returns converters
+            ? (PostcardConverter<TUnionCase>)unionCaseShape.UnionCaseType.Accept(this, Variant)! // not null: every Visit method returns a converter
             : ConverterOf(unionCaseShape.UnionCaseType);
         return new UnionCase<TUnionCase, TUnion>(unionCaseShape.Tag, unionCaseShape.Marshaler, converter);
     }

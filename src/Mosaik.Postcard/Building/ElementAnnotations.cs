@@ -3,14 +3,16 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Building;
 
-/// <summary>The nullability of a member's array elements or type arguments, according to its annotations.</summary>
-/// <param name="Unsupported">A type that may be null in a place where postcard has no encoding for null; null if there is none.</param>
+/// <summary>The nullability annotations on the array elements or type arguments of a property or field.</summary>
+/// <param name="Unsupported">
+/// The first element type that is annotated as nullable although postcard cannot encode null for it, or null if there is no such type.
+/// </param>
 /// <param name="HasNoNulls">Whether all elements are annotated as not null.</param>
 internal readonly record struct ElementAnnotations(Type? Unsupported, bool HasNoNulls)
 {
     /// <summary>
-    /// Reads a member's annotations. Returns the default for unannotated code, and for members of generic types, whose type arguments have
-    /// no annotations at run time.
+    /// Reads the annotations of a property or field. Returns an empty result if annotations are unavailable: either the code is not
+    /// annotated, or the declaring type is generic (type arguments have no annotations at run time).
     /// </summary>
     public static ElementAnnotations Of(IPropertyShape property)
     {

@@ -24,7 +24,8 @@ internal static class HiddenState
     };
 
     /// <summary>
-    /// Whether a get-only property may expose a private field: a field has the same name, or both are collections, or both are numbers.
+    /// Guesses whether a get-only property exposes a private field. Returns true if a private field has the property's name, or if the
+    /// property and a private field are both collections or both numbers.
     /// </summary>
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification =
         "Without dynamic code, fields may have been trimmed, so every collection is checked.")]
@@ -48,7 +49,7 @@ internal static class HiddenState
         return false;
     }
 
-    /// <summary>Whether a type without serialized members nevertheless has state.</summary>
+    /// <summary>Whether instances of a type hold any state. Called for types that have no serialized members.</summary>
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification =
         "Trimmed fields are missed, but framework types, the likeliest mistake, are recognized by namespace.")]
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "The same holds for base types.")]
@@ -68,8 +69,8 @@ internal static class HiddenState
     }
 
     /// <summary>
-    /// Whether a member is a number or string that only a constructor assigns. That constructor might transform the value again on
-    /// deserialization.
+    /// Whether a member is a get-only number or string that is set through the constructor. If the constructor transforms its argument,
+    /// deserialization applies the transformation a second time and changes the value.
     /// </summary>
     public static bool MayBeConvertedTwice(WireMember member) => member is { Parameter: not null, Property.MemberInfo: PropertyInfo { CanWrite: false } property }
         && (IsNumber(property.PropertyType) || property.PropertyType == typeof(string)) && property.DeclaringType?.Assembly != typeof(object).Assembly;

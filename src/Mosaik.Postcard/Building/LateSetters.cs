@@ -6,8 +6,8 @@ using PolyType.Abstractions;
 namespace Mosaik.Postcard.Building;
 
 /// <summary>
-/// Sets the members that a shape has no setter for, once the object exists: a get-only collection is cleared and filled, and a
-/// non-public setter is called if the property has <c>[JsonInclude]</c>.
+/// Creates setters for properties that PolyType cannot set. These "late" setters run after the object is constructed. They clear and refill
+/// a get-only collection, or call the non-public setter of a property that has <c>[JsonInclude]</c>.
 /// </summary>
 internal sealed class LateSetters : TypeShapeVisitor
 {
@@ -16,7 +16,7 @@ internal sealed class LateSetters : TypeShapeVisitor
     public static bool CanSet(IPropertyShape property) =>
         property.HasGetter && HiddenState.IsStoredIn(property) && (Included(property) is not null || RefillOf(property.PropertyType) is not null);
 
-    /// <summary>Creates the setter of a member. <see cref="CanSet"/> must be true for it.</summary>
+    /// <summary>Creates the setter for a property. The caller must first check <see cref="CanSet"/>.</summary>
     public static Setter<TOwner, T> Of<TOwner, T>(IPropertyShape<TOwner, T> property)
     {
         if (Included(property) is { } included)
@@ -25,7 +25,7 @@ internal sealed class LateSetters : TypeShapeVisitor
             {
                 object? boxed = owner;
                 included.SetValue(boxed, value);
-                owner = (TOwner)boxed!; // an object that is being read is not null
+                owner = (TOwner)boxed!; // not null: the object has already been constructed
             };
         }
 
@@ -59,7 +59,7 @@ internal sealed class LateSetters : TypeShapeVisitor
             return null;
         return static (target, source) =>
         {
-            var collection = (ICollection<TElement>)target!; // the setter passes no null
+            var collection = (ICollection<TElement>)target!; // the caller has checked both arguments for null
             collection.Clear();
             foreach (var element in (ICollection<TElement>)source!)
                 collection.Add(element);

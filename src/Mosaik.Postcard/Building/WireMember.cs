@@ -8,13 +8,16 @@ namespace Mosaik.Postcard.Building;
 /// <param name="Parameter">The constructor parameter or initializer that sets the member, or null if it is set after construction.</param>
 internal sealed record WireMember(IPropertyShape Property, IParameterShape? Parameter)
 {
-    /// <summary>Whether the member is set by <see cref="LateSetters"/>.</summary>
+    /// <summary>
+    /// Whether the member has no accessible setter or constructor parameter, so that <see cref="LateSetters"/> sets it after construction.
+    /// </summary>
     public bool IsLate => Parameter is null && !Property.HasSetter;
 
     /// <summary>
-    /// Returns an object's serialized members: every property or field that can be set by a constructor parameter of the same name and
-    /// type, an initializer, a setter or <see cref="LateSetters"/>. They are sorted by PropertyShape.Order if it is used. Otherwise a
-    /// positional record's parameters come first, followed by the rest in declaration order.
+    /// Returns an object's serialized members in wire order. A property or field is serialized if it can be set through a constructor
+    /// parameter of the same name and type, an initializer, a setter or <see cref="LateSetters"/>. Members are sorted by
+    /// <c>PropertyShape.Order</c> if any member specifies it. Otherwise a positional record's parameters come first, followed by the other
+    /// members in declaration order.
     /// </summary>
     public static List<WireMember> Of(IObjectTypeShape shape)
     {

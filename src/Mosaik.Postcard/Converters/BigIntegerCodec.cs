@@ -34,7 +34,7 @@ internal readonly struct BigIntegerCodec : IValueCodec<BigInteger>
             return false;
         if (sign is < -1 or > 1 || count > Array.MaxLength / DigitSize)
             return reader.Fail(PostcardError.InvalidValue, start);
-        var bytes = new byte[count * DigitSize]; // bounded, because each digit uses at least one input byte
+        var bytes = new byte[count * DigitSize]; // the allocation is bounded, because each digit needs at least one input byte
         for (var i = 0; i < count; i++)
         {
             if (!reader.TryReadUInt32(out var digit))

@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Converts numbers whose little-endian memory layout equals their encoding, so that a span is copied with one bounds check.</summary>
+/// <summary>
+/// Converts numeric types whose encoding is identical to their little-endian memory layout. Spans of such values are block-copied.
+/// </summary>
 internal sealed class BlockConverter<T, TCodec> : ValueConverter<T, TCodec>
     where T : unmanaged
     where TCodec : struct, IValueCodec<T>

@@ -7,8 +7,8 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// Converts a tuple of built-in types by reflection under Native AOT, where tuples have no shape and cannot be annotated with
-/// <c>[GenerateShape]</c>.
+/// Converts a tuple of built-in types by reflection. Used under Native AOT, where PolyType has no metadata for tuples because they cannot
+/// be annotated with <c>[GenerateShape]</c>.
 /// </summary>
 internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
 {
@@ -42,7 +42,7 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out T value)
     {
-        object tuple = value = default!; // a struct
+        object tuple = value = default!; // not null: T is a value tuple
         foreach (var (field, converter) in _items)
         {
             if (!converter.TryReadBoxed(ref reader, out var item))

@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>byte[]: length and raw bytes.</summary>
+/// <summary>Encodes a byte array as its length followed by the raw bytes.</summary>
 internal readonly struct ByteArrayCodec : IValueCodec<byte[]>
 {
     public static int MinimumSize => 1;
@@ -24,7 +24,7 @@ internal readonly struct ByteArrayCodec : IValueCodec<byte[]>
     }
 }
 
-/// <summary>Memory&lt;byte&gt;: length and raw bytes.</summary>
+/// <summary>Encodes Memory&lt;byte&gt; as its length followed by the raw bytes.</summary>
 internal readonly struct MemoryCodec : IValueCodec<Memory<byte>>
 {
     public static int MinimumSize => 1;
@@ -39,7 +39,7 @@ internal readonly struct MemoryCodec : IValueCodec<Memory<byte>>
     }
 }
 
-/// <summary>ReadOnlyMemory&lt;byte&gt;: length and raw bytes.</summary>
+/// <summary>Encodes ReadOnlyMemory&lt;byte&gt; as its length followed by the raw bytes.</summary>
 internal readonly struct ReadOnlyMemoryCodec : IValueCodec<ReadOnlyMemory<byte>>
 {
     public static int MinimumSize => 1;
@@ -54,7 +54,7 @@ internal readonly struct ReadOnlyMemoryCodec : IValueCodec<ReadOnlyMemory<byte>>
     }
 }
 
-/// <summary>ImmutableArray&lt;byte&gt;: length and raw bytes.</summary>
+/// <summary>Encodes ImmutableArray&lt;byte&gt; as its length followed by the raw bytes.</summary>
 internal readonly struct ImmutableBytesCodec : IValueCodec<ImmutableArray<byte>>
 {
     public static int MinimumSize => 1;

@@ -68,7 +68,7 @@ internal readonly struct TimeOnlyCodec : IValueCodec<TimeOnly>
             || !Rfc3339.TryParseFraction(text, SecondsEnd, out var fraction, out var end) || end != text.Length)
             return reader.Fail(PostcardError.InvalidValue, start);
 
-        // A leap second maps to the last tick of second 59, as in Rfc3339.
+        // TimeOnly cannot represent a leap second, so use the last tick of second 59.
         value = second == 60
             ? new TimeOnly(new TimeOnly(hour, minute, 59).Ticks + TimeSpan.TicksPerSecond - 1)
             : new TimeOnly(new TimeOnly(hour, minute, second).Ticks + fraction);

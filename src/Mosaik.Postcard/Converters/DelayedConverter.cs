@@ -4,7 +4,10 @@ using PolyType.Utilities;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>A placeholder that forwards to the converter of a recursive type, for use while that converter is being built.</summary>
+/// <summary>
+/// A placeholder for the converter of a recursive type. Member converters can reference the placeholder while the real converter is still
+/// being built. Afterward, the placeholder forwards all calls to the real converter.
+/// </summary>
 internal sealed class DelayedConverter<T>(DelayedValue<PostcardConverter<T>> self) : PostcardConverter<T>
 {
     public override int MinimumSize => self.IsCompleted ? self.Result.MinimumSize : 0;

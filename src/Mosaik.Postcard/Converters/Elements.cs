@@ -6,7 +6,8 @@ namespace Mosaik.Postcard.Converters;
 /// <summary>Reads count-prefixed elements. Buffers grow as elements are read, so a forged count cannot cause a large allocation.</summary>
 internal static class Elements
 {
-    // A reference plus the smallest heap object. Elements that encode to zero bytes are charged this against the reader's memory limit.
+    // The size of a reference plus the smallest heap object, in bytes. The reader needs a memory estimate to limit the number of elements
+    // that encode to zero bytes, because the input length does not limit them.
     private const int MinObjectSize = 32;
 
     public static int EstimateMemory<T>() => RuntimeHelpers.IsReferenceOrContainsReferences<T>()

@@ -4,12 +4,12 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// Brings the entries of an unordered set or map into ascending order of their encoded elements or keys, so that equal
-/// values give equal bytes.
+/// Sorts the encoded entries of an unordered set or map by their key bytes, so that equal collections always have the same encoding.
 /// </summary>
 /// <remarks>
-/// The caller writes the entries in enumeration order, and records each with <see cref="Mark"/>. <see cref="Apply"/> then heap-sorts the
-/// records (in place and always O(n log n)) and rearranges the bytes through one pooled copy, unless they are already in order.
+/// The caller writes the entries in enumeration order, and calls <see cref="Mark"/> after each entry. <see cref="Apply"/> then sorts the
+/// recorded positions with heapsort (in place and always O(n log n)), and rearranges the output by using a pooled buffer. Output that is
+/// already sorted is not copied.
 /// </remarks>
 internal ref struct EncodedOrder(int count)
 {
@@ -19,7 +19,7 @@ internal ref struct EncodedOrder(int count)
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Entry(int Start, int KeyLength, int Length);
 
-    /// <summary>Marks the entry that was just written.</summary>
+    /// <summary>Records the output position of the entry that was just written.</summary>
     public void Mark(int start, int keyEnd, int end)
     {
         if (_count == count)
@@ -28,7 +28,8 @@ internal ref struct EncodedOrder(int count)
     }
 
     /// <summary>
-    /// Sorts the entries written since <paramref name="start"/>, unless <paramref name="keepOrder"/> is set, and returns the pooled memory.
+    /// Sorts the entries written since <paramref name="start"/>, unless <paramref name="keepOrder"/> is true. Then returns the rented
+    /// arrays to the pool.
     /// </summary>
     public readonly void Apply(ref PostcardWriter writer, int start, bool keepOrder = false)
     {

@@ -6,10 +6,13 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// Encodes an enum's value as an unsigned varint, sign-extending negative values to 64 bits. For the values 0 to n − 1, this equals Rust's
-/// variant index. Valid values are the members, 0 (an unset field), and any combination of a <c>[Flags]</c> enum's bits.
+/// Encodes an enum value as an unsigned varint, sign-extending negative values to 64 bits. If the enum is numbered consecutively from 0,
+/// the encoding matches Rust's variant index. The valid values are the declared members, 0 (the value of an uninitialized field), and any
+/// combination of the flags of a <c>[Flags]</c> enum.
 /// </summary>
-/// <typeparam name="TEnum">The enum type. It is unconstrained, so that unconstrained generic code can create the converter.</typeparam>
+/// <typeparam name="TEnum">
+/// The enum type. There is no <c>Enum</c> constraint, so that generic callers without that constraint can create the converter.
+/// </typeparam>
 internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
 {
     private readonly bool _isSigned = Type.GetTypeCode(typeof(TEnum)) is TypeCode.SByte or TypeCode.Int16 or TypeCode.Int32 or TypeCode.Int64;
@@ -19,10 +22,10 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
     private readonly ulong[] _values;
     private readonly ulong _allBits;
 
-    // All values below this are valid, so most enums never need the binary search.
+    // Every value from 0 to _denseCount - 1 is valid. This fast check lets most enums skip the binary search in IsValid.
     private readonly ulong _denseCount = 1;
 
-    /// <param name="type">The enum, if <typeparamref name="TEnum"/> is only its underlying type.</param>
+    /// <param name="type">The enum type, if <typeparamref name="TEnum"/> is the enum's underlying integer type. Otherwise null.</param>
     public EnumConverter(Type? type = null)
     {
         _type = type ?? typeof(TEnum);
@@ -86,7 +89,8 @@ internal sealed class EnumConverter<TEnum> : PostcardConverter<TEnum>
         };
     }
 
-    // A combination such as All changes its value whenever a flag is added, so a flags enum is described by its bits.
+    // The schema of a flags enum lists only single bits. Combined members such as All are omitted, because their values change whenever a
+    // flag is added.
     internal override LayoutNode Describe(LayoutBuilder builder)
     {
         var bits = Enumerable.Range(0, 64).Where(bit => ((_allBits >> bit) & 1) != 0 && Array.BinarySearch(_values, 1UL << bit) < 0);

@@ -6,7 +6,8 @@ using PolyType;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// Rejects a collection whose additional properties, such as a page's total count, would be lost because only elements are serialized.
+/// Guards against data loss in custom collections that have extra properties, such as a paged list with a TotalCount. Only the elements of
+/// a collection are serialized, so writing fails if such a property would not survive a round trip.
 /// </summary>
 internal sealed class ExtendedCollectionConverter<T>(PostcardConverter<T> inner, PropertyInfo[] properties) : PostcardConverter<T>
 {

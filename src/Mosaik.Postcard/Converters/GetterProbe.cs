@@ -4,7 +4,8 @@ using PolyType.Abstractions;
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// Checks whether a get-only member survives a round trip. It may be computed from serialized data, or expose a private field that is lost.
+/// Checks whether a get-only property keeps its value through a serialization round trip. A property that is computed from serialized data
+/// keeps its value, but a property that exposes an unserialized private field does not.
 /// </summary>
 internal abstract class GetterProbe<TOwner>(string name)
 {
@@ -12,14 +13,20 @@ internal abstract class GetterProbe<TOwner>(string name)
 
     public string Name => name;
 
-    /// <summary>The largest <see cref="GetSize"/> that has survived a round trip. A race between threads only causes a repeated check.</summary>
+    /// <summary>
+    /// The largest <see cref="GetSize"/> result for which the round trip has been verified. Concurrent updates are harmless, because a lost
+    /// update only causes the check to be repeated.
+    /// </summary>
     public int VerifiedSize
     {
         get => Volatile.Read(ref _verifiedSize);
         set => Volatile.Write(ref _verifiedSize, value);
     }
 
-    /// <summary>Returns a collection's count, 0 for a default or empty value, 1 for any other value, or null if the getter throws.</summary>
+    /// <summary>
+    /// Measures how much data the property holds: the count for a collection, 0 for a default or empty value, and 1 for any other value.
+    /// Returns null if the getter throws.
+    /// </summary>
     public abstract int? GetSize(TOwner owner);
 
     /// <summary>Whether the member is serialized but has a different value in the deserialized <paramref name="copy"/>.</summary>
@@ -35,7 +42,7 @@ internal sealed class GetterProbe<TOwner, T>(string name, Getter<TOwner, T> gett
     /// <inheritdoc/>
     public override int? GetSize(TOwner owner)
     {
-        // A scalar's size cannot exceed 1, so its getter need not run again.
+        // The size of a scalar is at most 1. Once that size has been verified, there is no need to call the getter again.
         if (VerifiedSize > 0 && (isSerialized || typeof(T).IsPrimitive || typeof(T) == typeof(decimal)))
             return VerifiedSize;
         try
@@ -50,7 +57,7 @@ internal sealed class GetterProbe<TOwner, T>(string name, Getter<TOwner, T> gett
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            return null; // inconclusive: an application's getter may be invalid in this state
+            return null; // the getter may legitimately throw in this object state, so skip the check
         }
     }
 

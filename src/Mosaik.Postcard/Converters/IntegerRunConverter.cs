@@ -8,7 +8,7 @@ internal sealed class IntegerRunConverter<T, TCodec> : ValueConverter<T, TCodec>
     where T : unmanaged
     where TCodec : struct, IValueCodec<T>
 {
-    // Limits the output space that is reserved at a time.
+    // The number of integers per batch. Batching limits how much output space is reserved in advance.
     private const int WriteBatchSize = 256;
 
     public override void WriteMany(ref PostcardWriter writer, scoped ReadOnlySpan<T> values)

@@ -6,7 +6,7 @@ using System.Text.Json.Nodes;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Encodes JsonElement as a string of JSON. The default value is the empty string.</summary>
+/// <summary>Encodes JsonElement as a JSON string. <c>default(JsonElement)</c> is encoded as the empty string.</summary>
 internal readonly struct JsonElementCodec : IValueCodec<JsonElement>
 {
     public static int MinimumSize => 1;
@@ -54,7 +54,7 @@ internal readonly struct JsonNodeCodec<T> : IValueCodec<T>
             return false;
         try
         {
-            // A JsonObject with a duplicate property would throw later, at its first use.
+            // Reject duplicate properties now. Otherwise the JsonObject would throw when the application first accesses it.
             value = JsonNode.Parse(text, documentOptions: JsonText.Options with { AllowDuplicateProperties = false }) as T;
             return value is not null || reader.Fail(PostcardError.InvalidValue, start);
         }

@@ -2,7 +2,9 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>The arguments of a constructor, and the assignments that have to wait until it has run.</summary>
+/// <summary>
+/// The state of an object being deserialized: its constructor arguments, and the member assignments to run after construction.
+/// </summary>
 internal struct LateArguments<TOwner, TArguments>
 {
     public TArguments Arguments;
@@ -19,7 +21,7 @@ internal struct LateArguments<TOwner, TArguments>
 /// <summary>Sets a member of an object that has been constructed.</summary>
 internal delegate void LateAssignment<TOwner>(ref TOwner owner);
 
-/// <summary>Reads a constructor argument of an object that also has members that are set after construction.</summary>
+/// <summary>Reads one constructor argument into a <see cref="LateArguments{TOwner, TArguments}"/>.</summary>
 internal sealed class EarlyMemberReader<TOwner, TArguments>(MemberReader<TArguments> inner) : MemberReader<LateArguments<TOwner, TArguments>>
 {
     public override bool TryRead(ref PostcardReader reader, ref LateArguments<TOwner, TArguments> owner) =>
@@ -29,10 +31,12 @@ internal sealed class EarlyMemberReader<TOwner, TArguments>(MemberReader<TArgume
 /// <summary>A member that can be set only after its object has been constructed.</summary>
 internal abstract class LateMember<TOwner>
 {
-    /// <summary>Creates the reader for an object with a parameterless constructor, which sets the member immediately.</summary>
+    /// <summary>Creates a reader that sets the member immediately. Used for types with a parameterless constructor.</summary>
     public abstract MemberReader<TOwner> Reader();
 
-    /// <summary>Creates the reader for an object with constructor arguments, which defers the assignment.</summary>
+    /// <summary>
+    /// Creates a reader that defers the assignment until the object is constructed. Used for types with constructor parameters.
+    /// </summary>
     public abstract MemberReader<LateArguments<TOwner, TArguments>> Reader<TArguments>();
 }
 

@@ -74,7 +74,7 @@ internal enum MapOrder
     Preserved,
 }
 
-/// <summary>Converts any map type other than Dictionary, using its type shape.</summary>
+/// <summary>Converts any map type other than Dictionary, using the map's PolyType metadata.</summary>
 internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
     where TKey : notnull
 {
@@ -144,11 +144,11 @@ internal sealed class MapConverter<TMap, TKey, TValue> : PostcardConverter<TMap>
         reader.Leave();
         if (_insert is null)
         {
-            value = _createFrom!(entries); // set when there is no inserter
+            value = _createFrom!(entries); // not null when _insert is null
             return true;
         }
 
-        var result = _create!(new() { Capacity = entries.Length }); // set together with the inserter
+        var result = _create!(new() { Capacity = entries.Length }); // not null when _insert is not null
         foreach (var (k, v) in entries)
             _insert(ref result, k, v);
         value = result;
@@ -163,7 +163,7 @@ internal sealed class MapReader<TKey, TValue>(
     PostcardConverter<TKey> key, PostcardConverter<TValue> value, MapOrder order)
     where TKey : notnull
 {
-    /// <summary>The previous key, for checking the canonical order.</summary>
+    /// <summary>Holds the previously read key, so that the reader can verify that keys are in canonical (ascending) order.</summary>
     internal struct State
     {
         public int PreviousStart;
@@ -215,7 +215,8 @@ internal sealed class MapReader<TKey, TValue>(
 
         entries = order == MapOrder.Keys ? CollapseOrdered(items) : CollapseUnordered(items);
 
-        // An order-preserving map has no order check that would catch duplicate keys, so compare the counts.
+        // Canonical input must not contain duplicate keys. For other maps, TryCheckOrder detects duplicates. An order-preserving map skips
+        // that check, so test whether deduplication removed any entries.
         return order != MapOrder.Preserved || !reader.IsCanonical || entries.Length == items.Length
             || reader.Fail(PostcardError.NotCanonical, start);
     }

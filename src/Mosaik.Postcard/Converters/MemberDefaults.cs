@@ -1,13 +1,19 @@
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Writes the value that a member has when the input lacks it.</summary>
+/// <summary>
+/// Writes the default value of a property or field. The default is used when the serialized data does not include that member.
+/// </summary>
 /// <param name="writer">The destination.</param>
 /// <param name="createBlank">Creates an object without setting any member.</param>
 internal delegate void MemberDefault<TOwner>(ref PostcardWriter writer, Func<TOwner> createBlank);
 
-/// <summary>The encoded defaults of an object's trailing members, which data from an earlier version of the type may lack.</summary>
+/// <summary>
+/// The encoded default values of an object's trailing properties and fields. Data written by an earlier version of the type may lack these
+/// members.
+/// </summary>
 /// <remarks>
-/// Defaults are kept as bytes and decoded like input, so no two objects share a mutable default, and a layout can record them.
+/// Defaults are stored as bytes and decoded on each use, so objects never share a mutable default value. The same bytes are recorded in the
+/// type's schema (its layout).
 /// </remarks>
 internal sealed class MemberDefaults
 {
@@ -15,16 +21,17 @@ internal sealed class MemberDefaults
 
     private MemberDefaults(byte[]?[] defaults) => _defaults = defaults;
 
-    /// <summary>The default of a member; null if this member or a later one is required.</summary>
+    /// <summary>The encoded default of the member at an index, or null if that member or any later member is required.</summary>
     public byte[]? this[int member] => _defaults[member];
 
-    /// <summary>Evaluates the defaults. All converters of the type must be complete.</summary>
+    /// <summary>Evaluates the defaults. Call this only after the converters of all members have been built.</summary>
     public static MemberDefaults Of<T>(MemberWriter<T>[] members, Func<T> createBlank)
     {
         var defaults = new byte[]?[members.Length];
         for (var i = members.Length - 1; i >= 0; i--)
         {
-            // An initializer such as Guid.NewGuid() would give every replica, and every read, a different value.
+            // Evaluate the default twice, and treat the member as required if the results differ. An initializer such as Guid.NewGuid()
+            // would otherwise produce a different value on every replica and every read.
             if (members[i].Default is not { } source
                 || Encode(source, createBlank) is not { } first
                 || Encode(source, createBlank) is not { } second
@@ -46,7 +53,8 @@ internal sealed class MemberDefaults
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // The constructor rejects blank arguments, or the default is not a valid value (null!): the member is required.
+            // Treat the member as required. Either the constructor rejected default arguments, or the default value cannot be encoded (for
+            // example, a property initialized with "null!").
             return null;
         }
         finally

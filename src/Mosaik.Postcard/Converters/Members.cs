@@ -2,19 +2,22 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Writes one member of an object: one virtual call and one getter.</summary>
+/// <summary>Writes one property or field of an object, at the cost of one virtual call and one getter call.</summary>
 internal abstract class MemberWriter<TOwner>
 {
     /// <summary>The member's name, for error messages.</summary>
     public string Name { get; set; } = "";
 
-    /// <summary>The converter of the member's type, for layouts.</summary>
+    /// <summary>The converter of the member's type. Used to describe the member in the object's schema.</summary>
     public PostcardConverter Converter { get; set; } = null!; // set by the builder right after construction
 
-    /// <summary>Whether the member is a nullable reference, which is written as an option of its type.</summary>
+    /// <summary>
+    /// Whether the member is a nullable reference. Such a member is encoded as a postcard option: a presence flag, then the value if
+    /// present.
+    /// </summary>
     public bool IsOption { get; set; }
 
-    /// <summary>Where the member's value comes from when the input lacks it; null for a required member.</summary>
+    /// <summary>Supplies the member's value if the serialized data does not include the member. Null if the member is required.</summary>
     public MemberDefault<TOwner>? Default { get; set; }
 
     public abstract int MinimumSize { get; }
@@ -22,7 +25,7 @@ internal abstract class MemberWriter<TOwner>
     public abstract void Write(ref PostcardWriter writer, ref TOwner owner);
 }
 
-/// <summary>Reads one member into an object, or into the arguments of its constructor.</summary>
+/// <summary>Reads one property or field, and stores the value in the object or in the object's constructor arguments.</summary>
 internal abstract class MemberReader<TOwner>
 {
     public abstract bool TryRead(ref PostcardReader reader, ref TOwner owner);

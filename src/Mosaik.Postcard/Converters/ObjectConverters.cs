@@ -10,8 +10,8 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
 {
     private const int Unknown = -1;
 
-    // Detects recursion in ComputeMinimumSize. It is per thread so that other threads never see a provisional size, which could make them
-    // reject long collections.
+    // The converter whose ComputeMinimumSize is running on this thread, used to detect recursive types. The field is thread-static so that
+    // other threads never get the provisional size 0, which could make them reject valid long collections.
     [ThreadStatic]
     private static ObjectConverter<T>? InComputation;
 
@@ -20,7 +20,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
 
     public sealed override int MinimumSize => _minimumSize != Unknown ? _minimumSize : ComputeMinimumSize();
 
-    // Evaluated at first use, when all converters of the type graph exist.
+    // Evaluated lazily, because the member converters may be incomplete when this converter is constructed.
     internal sealed override MemberDefaults Defaults => _defaults ??= MemberDefaults.Of(members, CreateBlank);
 
     public sealed override void Write(ref PostcardWriter writer, in T value)
@@ -54,7 +54,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     /// <summary>Creates an object without setting any member.</summary>
     protected abstract T CreateBlank();
 
-    /// <summary>Reads the members of the outermost object; those that the input lacks get their defaults.</summary>
+    /// <summary>Reads the members of the top-level object. If the input ends early, the remaining members get their default values.</summary>
     protected bool TryReadOrDefault<TOwner>(ref PostcardReader reader, MemberReader<TOwner>[] readers, ref TOwner owner)
     {
         if (!reader.TryEnter())
@@ -76,7 +76,7 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
     private bool TryReadAtEnd<TOwner>(ref PostcardReader reader, MemberReader<TOwner> member, int index, ref TOwner owner)
     {
         if (Defaults[index] is not { } bytes)
-            return member.TryRead(ref reader, ref owner); // fails, unless the member takes no bytes
+            return member.TryRead(ref reader, ref owner); // fails, unless the member encodes to zero bytes
         var substitute = new PostcardReader(bytes);
         return member.TryRead(ref substitute, ref owner) || reader.Fail(substitute.Error);
     }
@@ -97,8 +97,9 @@ internal abstract class ObjectConverter<T>(MemberWriter<T>[] members) : Postcard
         }
     }
 
-    // Computed at first use, when all converters of the type graph exist. A type that contains itself without an option, collection or
-    // union in between has no finite value, so zero is a valid lower bound for the recursive occurrence.
+    // Computed lazily, because the member converters may be incomplete when this converter is constructed. A recursive call returns 0,
+    // which is always a safe lower bound. Recursion occurs only if the type contains itself directly (not through an option, collection or
+    // union), and no value of such a type can be encoded.
     private int ComputeMinimumSize()
     {
         if (InComputation == this)

@@ -4,7 +4,9 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Encodes nullable value types and other option types known to the shape provider: tag 0, or tag 1 followed by the value.</summary>
+/// <summary>
+/// Encodes nullable value types and other option types that PolyType recognizes: tag 0 for none, or tag 1 followed by the value.
+/// </summary>
 internal sealed class OptionConverter<TOption, T>(
     OptionDeconstructor<TOption, T> deconstruct,
     Func<TOption> createNone,

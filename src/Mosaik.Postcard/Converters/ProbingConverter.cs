@@ -4,9 +4,9 @@ namespace Mosaik.Postcard.Converters;
 
 /// <summary>Rejects an object if a get-only property, such as <c>Lines =&gt; _lines</c>, exposes data that serialization would lose.</summary>
 /// <remarks>
-/// This cannot be decided from the type: the field may be a cache, or the constructor may fill it from serialized members. The converter
-/// therefore deserializes the written value and compares the copy. It does so only when a member is larger than ever before, so the check
-/// costs lossless types almost nothing and does not change their encoding.
+/// Type metadata cannot reveal such a loss, because the field may be a cache or the constructor may fill it from serialized members. The
+/// converter therefore deserializes what it has written and compares the copy with the original. The check runs only when the property
+/// holds more data than in any earlier check, so its amortized cost is negligible. The encoding is not affected.
 /// </remarks>
 internal sealed class ProbingConverter<T>(PostcardConverter<T> inner, GetterProbe<T>[] probes) : PostcardConverter<T>
 {

@@ -1,8 +1,8 @@
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// Formats and parses UTC timestamps: <c>YYYY-MM-DDThh:mm:ss</c>, the shortest exact fraction of 0, 3, 6 or 9 digits, and <c>Z</c>. Parsing
-/// accepts any offset and any number of digits, truncated to 100 ns.
+/// Formats and parses RFC 3339 timestamps of the form <c>YYYY-MM-DDThh:mm:ss[.fraction]Z</c>. Formatting uses the fewest fractional digits
+/// (0, 3, 6 or 9) that lose no precision. Parsing accepts any UTC offset and any number of fractional digits, and truncates to 100 ns.
 /// </summary>
 internal static class Rfc3339
 {
@@ -103,7 +103,7 @@ internal static class Rfc3339
         return true;
     }
 
-    /// <summary>Returns the length of the shortest exact fraction of 0, 3, 6 or 9 digits, including its dot.</summary>
+    /// <summary>Returns the number of characters needed for the fractional seconds: none, or a decimal point plus 3, 6 or 9 digits.</summary>
     public static int FractionLength(int ticks) =>
         ticks == 0 ? 0 : ticks % TicksPerMillisecond == 0 ? 4 : ticks % 10 == 0 ? 7 : 10;
 

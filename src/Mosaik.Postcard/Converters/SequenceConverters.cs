@@ -33,7 +33,9 @@ internal sealed class ArrayConverter<T>(PostcardConverter<T> element) : Postcard
     internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Sequence, element);
 }
 
-/// <summary>A sequence that is converted to and from an array. <paramref name="toArray"/> returns null for a null or default value.</summary>
+/// <summary>
+/// Encodes a sequence by converting it to and from an array. <paramref name="toArray"/> returns null for a null or default sequence.
+/// </summary>
 internal sealed class ArrayBackedConverter<TSequence, T>(PostcardConverter<T> element, Func<TSequence, T[]?> toArray, Func<T[], TSequence> fromArray)
     : PostcardConverter<TSequence>
 {
@@ -115,7 +117,7 @@ internal sealed class InlineArrayConverter<TArray, T>(PostcardConverter<T> eleme
 
     public override bool TryRead(ref PostcardReader reader, [MaybeNullWhen(false)] out TArray value)
     {
-        value = default!; // an inline array is a struct, and all of it is filled
+        value = default!; // not null: an inline array is a struct
         if (!reader.TryEnter() || !element.TryReadMany(ref reader, AsSpan(ref value)))
             return false;
         reader.Leave();
@@ -129,8 +131,8 @@ internal sealed class InlineArrayConverter<TArray, T>(PostcardConverter<T> eleme
 }
 
 /// <summary>
-/// Encodes any other sorted or insertion-ordered collection as a count followed by the elements in enumeration order. Depending on its
-/// shape, the collection is constructed from a span or filled element by element.
+/// Encodes a sorted or insertion-ordered collection that has no specialized converter, as a count followed by the elements in enumeration
+/// order. On reading, the collection is constructed from a span or filled element by element, whichever the type supports.
 /// </summary>
 internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TEnumerable>
 {
@@ -207,7 +209,7 @@ internal sealed class EnumerableConverter<TEnumerable, T> : PostcardConverter<TE
         }
 
         reader.Leave();
-        value = _createFrom!(array); // set when there is no appender
+        value = _createFrom!(array); // not null when _append is null
         return true;
     }
 

@@ -56,7 +56,7 @@ internal sealed class HashSetConverter<T>(PostcardConverter<T> element) : Postca
     internal override LayoutNode Describe(LayoutBuilder builder) => builder.Container(NodeKind.Set, element);
 }
 
-/// <summary>Encodes any other unordered set like <see cref="HashSetConverter{T}"/>, using its type shape.</summary>
+/// <summary>Encodes unordered sets other than HashSet, in the same format as <see cref="HashSetConverter{T}"/>.</summary>
 internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
 {
     private readonly HashSetConverter<T> _inner;
@@ -100,14 +100,14 @@ internal sealed class UnorderedSetConverter<TSet, T> : PostcardConverter<TSet>
         }
         else if (_append is not null)
         {
-            var result = _create!(new() { Capacity = set.Count }); // set together with the appender
+            var result = _create!(new() { Capacity = set.Count }); // not null when _append is not null
             foreach (var item in set)
                 _append(ref result, item);
             value = result;
         }
         else
         {
-            value = _createFrom!(set.ToArray()); // set when there is no appender
+            value = _createFrom!(set.ToArray()); // not null when _append is null
         }
 
         return true;

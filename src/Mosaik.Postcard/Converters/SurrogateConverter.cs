@@ -3,7 +3,7 @@ using PolyType;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Serializes a type by converting it to and from the surrogate type that its shape declares.</summary>
+/// <summary>Serializes a type by converting it to and from a surrogate type, using the type's PolyType marshaler.</summary>
 internal sealed class SurrogateConverter<T, TSurrogate>(
     IMarshaler<T, TSurrogate> marshaler, PostcardConverter<TSurrogate> converter) : PostcardConverter<T>
 {

@@ -99,8 +99,9 @@ internal readonly struct CharCodec : IValueCodec<char>
 }
 
 /// <summary>
-/// Encodes a nullable string element. <c>List&lt;string?&gt;</c> and <c>List&lt;string&gt;</c> are the same run-time type, so the element
-/// cannot be an option. Null is instead written as invalid UTF-8, which a reader of non-nullable strings rejects.
+/// Encodes a collection element that is a nullable string. <c>List&lt;string?&gt;</c> and <c>List&lt;string&gt;</c> are the same run-time
+/// type and need the same encoding, so elements cannot have a presence flag. Instead, null is written as an invalid UTF-8 string. Readers
+/// that expect a non-nullable string reject that value.
 /// </summary>
 internal readonly struct NullableStringCodec : IValueCodec<string?>
 {

@@ -1,8 +1,9 @@
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// Encodes TimeSpan as Rust's Duration: u64 seconds and u32 nanoseconds. A longer duration, which means "no limit", is read as
-/// TimeSpan.MaxValue. A negative value is written as its magnitude with bit 32 of the nanoseconds set, which Rust rejects.
+/// Encodes TimeSpan as Rust's Duration: u64 seconds and u32 nanoseconds. A Duration that is too large for TimeSpan is treated as unlimited
+/// and read as TimeSpan.MaxValue. A negative TimeSpan is written as its absolute value, with bit 32 of the nanoseconds field set. Rust
+/// cannot read negative values.
 /// </summary>
 internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
 {
@@ -30,7 +31,7 @@ internal readonly struct TimeSpanCodec : IValueCodec<TimeSpan>
             return reader.Fail(PostcardError.VarintRange, start);
         var nanoseconds = (uint)signed;
 
-        // As in Rust, nanoseconds of more than one second carry into the seconds.
+        // As in Rust, whole seconds in the nanoseconds field are added to the seconds.
         var ticks = (((UInt128)seconds + (nanoseconds / NanosecondsPerSecond)) * (ulong)TimeSpan.TicksPerSecond)
             + ((nanoseconds % NanosecondsPerSecond) / (uint)TimeSpan.NanosecondsPerTick);
         if (signed >= NegativeFlag)
@@ -61,8 +62,9 @@ internal readonly struct DateTimeOffsetCodec : IValueCodec<DateTimeOffset>
 }
 
 /// <summary>
-/// Encodes DateTime as an RFC 3339 string whose suffix carries the kind: <c>Z</c> for UTC, <c>+00:00</c> for a local time converted to UTC,
-/// and <c>-00:00</c> (the RFC's "unknown offset") for unspecified. The other formats of <see cref="RustTimestamp"/> are read as UTC.
+/// Encodes DateTime as an RFC 3339 string. The suffix records the DateTimeKind: <c>Z</c> for Utc, <c>+00:00</c> for Local (after conversion
+/// to UTC), and <c>-00:00</c> (the RFC's "unknown offset") for Unspecified. All other formats that <see cref="RustTimestamp"/> accepts are
+/// read as UTC.
 /// </summary>
 internal readonly struct DateTimeCodec : IValueCodec<DateTime>
 {
@@ -104,14 +106,15 @@ internal readonly struct DateTimeCodec : IValueCodec<DateTime>
 /// </summary>
 internal static class RustTimestamp
 {
-    /// <summary>The size of the smallest <c>SystemTime</c> that is distinguishable from a string.</summary>
+    /// <summary>The minimum encoded size in bytes: a <c>SystemTime</c> with two bytes of seconds and one byte of nanoseconds.</summary>
     public const int MinimumSize = 3;
 
     private const byte ContinuationBit = 0x80;
 
     public static bool TryRead(ref PostcardReader reader, out long utcTicks)
     {
-        // A timestamp string's length prefix is always one byte, whereas the seconds need more from 1970-01-01 00:02:08 on.
+        // The first varint identifies the format. A timestamp string starts with a one-byte length. A SystemTime starts with its seconds,
+        // which need at least two bytes for any time from 1970-01-01 00:02:08 onward.
         var isSystemTime = !reader.IsCanonical && !reader.IsAtEnd && reader.Unread[0] >= ContinuationBit;
         return isSystemTime ? TryReadSystemTime(ref reader, out utcTicks) : Rfc3339.TryRead(ref reader, out utcTicks, needsOffset: reader.IsCanonical);
     }

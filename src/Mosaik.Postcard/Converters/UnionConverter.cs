@@ -31,12 +31,15 @@ internal sealed class UnionCase<TCase, TUnion>(
         value = default;
         if (!(isOutermost ? converter.TryReadOutermost(ref reader, out var read) : converter.TryRead(ref reader, out read)))
             return false;
-        value = marshaler.Marshal(read)!; // not null, because read is not
+        value = marshaler.Marshal(read)!; // not null, because the decoded case is not null
         return true;
     }
 }
 
-/// <summary>Encodes a closed type hierarchy as the case's <c>DerivedTypeShape</c> tag (Rust's variant index), followed by its fields.</summary>
+/// <summary>
+/// Encodes a union (a base type with declared derived types) as the derived type's <c>DerivedTypeShape</c> tag, followed by that type's
+/// fields. The tag corresponds to the variant index of a Rust enum.
+/// </summary>
 internal sealed class UnionConverter<TUnion>(Getter<TUnion, int> getCaseIndex, UnionCase<TUnion>[] cases)
     : PostcardConverter<TUnion>
 {

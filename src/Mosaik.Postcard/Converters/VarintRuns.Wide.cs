@@ -8,7 +8,7 @@ namespace Mosaik.Postcard.Converters;
 /// <content>The AVX-512 path, with 32 lanes per step. One compress instruction replaces the table-driven shuffles.</content>
 internal static partial class VarintRuns
 {
-    /// <summary>The number of integers written, or bytes read, per AVX-512 step.</summary>
+    /// <summary>The number of integers written, or bytes read, per iteration of the AVX-512 loop.</summary>
     private const int WideBlock = 32;
 
     private static bool IsWide => Avx512Vbmi2.IsSupported;
@@ -32,7 +32,8 @@ internal static partial class VarintRuns
         return WideBlock + BitOperations.PopCount(isLong.ExtractMostSignificantBits());
     }
 
-    // Returns how many varints end in this block, or 0 if one exceeds two bytes or violates the requested canonical form.
+    // Returns the number of varints that end in this block. Returns 0 if a varint is longer than two bytes, or if canonical input is
+    // required and a varint has an overlong encoding.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int TryReadWide<T>(ref byte source, ref T destination, bool canonical)
         where T : unmanaged

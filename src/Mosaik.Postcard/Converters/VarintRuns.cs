@@ -8,16 +8,18 @@ namespace Mosaik.Postcard.Converters;
 
 /// <summary>Encodes and decodes runs of one- and two-byte varints with SIMD: 16 at a time, or 32 with AVX-512 VBMI2.</summary>
 /// <remarks>
-/// <para>Writing expands 16 integers below 2^14 into two-byte lanes, low 7 bits first. A value below 0x80 needs only one byte. For every 8
-/// lanes, the mask of two-byte values selects a shuffle pattern that removes the unused bytes.</para> <para>Reading computes, for each of
-/// 16 bytes, the value of a varint that would end there, from that byte and its predecessor. One shuffle per 8 bytes then keeps the lanes
-/// without a continuation bit. A block may start inside a varint, so its position does not depend on the previous block's content.</para>
-/// <para>A run stops at a varint of three or more bytes, at an overlong encoding in canonical form, and near the end of the input. The
-/// caller continues with scalar code, which also reports errors.</para>
+/// <para>Writing expands 16 integers below 2^14 into two-byte lanes, low 7 bits first. A value below 0x80 needs only one byte, so a shuffle
+/// then removes the unused bytes. The shuffle pattern for each group of 8 lanes is looked up by a bit mask of the lanes that need two
+/// bytes.</para>
+/// <para>Reading treats each of 16 input bytes as if it were the last byte of a varint, and computes the value from that byte and the
+/// preceding byte. One shuffle per 8 bytes then discards the lanes whose byte has the continuation bit set. A block may start in the middle
+/// of a varint, so the loop advances by a fixed size regardless of the data.</para>
+/// <para>Vectorized processing stops at a varint of three or more bytes, near the end of the input, and at an overlong encoding if
+/// canonical input is required. The caller continues with scalar code, which also reports errors.</para>
 /// </remarks>
 internal static partial class VarintRuns
 {
-    /// <summary>The number of integers written, or bytes read, per step.</summary>
+    /// <summary>The number of integers written, or bytes read, per loop iteration.</summary>
     public const int BlockSize = 16;
 
     /// <summary>The length of the longest varint that this class writes.</summary>
@@ -99,7 +101,7 @@ internal static partial class VarintRuns
         nuint count = 0;
         while (at + BlockSize <= (uint)input.Length && count + BlockSize <= (uint)numbers.Length)
         {
-            // The wide path loads the preceding byte, so it cannot start at offset 0.
+            // The AVX-512 path loads the preceding byte, so it cannot start at offset 0.
             if (IsWide && at > 0 && at + WideBlock <= (uint)input.Length && count + WideBlock <= (uint)numbers.Length)
             {
                 var read = TryReadWide(ref Unsafe.Add(ref source, at), ref Unsafe.Add(ref destination, count), canonical);
@@ -112,7 +114,7 @@ internal static partial class VarintRuns
             }
 
             var bytes = Vector128.LoadUnsafe(ref source, at);
-            // Each byte's predecessor. At offset 0, shift in a zero instead of reading before the input.
+            // Load the byte that precedes each input byte. At offset 0, shift in a zero to avoid reading out of bounds.
             var before = at == 0
                 ? Vector128.Shuffle(bytes, Vector128.Create((byte)16, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14))
                 : Vector128.LoadUnsafe(ref source, at - 1);
@@ -152,7 +154,7 @@ internal static partial class VarintRuns
         return (int)count;
     }
 
-    // A constant once the method is compiled for T.
+    // The JIT folds this to a constant for each T.
     private static bool IsSigned<T>() => typeof(T) == typeof(short) || typeof(T) == typeof(int) || typeof(T) == typeof(long);
 
     /// <summary>Loads 16 integers into 16-bit lanes. Returns false if any needs a varint of three or more bytes.</summary>
@@ -269,7 +271,7 @@ internal static partial class VarintRuns
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static Vector128<byte> Shuffle(Vector128<ushort> lanes, byte[] patterns, uint mask) =>
-        // All indices are below 16; the mask has eight bits.
+        // The unchecked operations are safe: all shuffle indices are below 16, and the 8-bit mask stays within the pattern table.
         Vector128.ShuffleNative(
             lanes.AsByte(), Vector128.LoadUnsafe(ref MemoryMarshal.GetArrayDataReference(patterns), mask * PatternSize));
 

@@ -1,8 +1,8 @@
 namespace Mosaik.Postcard.Converters;
 
 /// <summary>
-/// The order in which sorted sets and maps are written, which matches Rust's. Strings are sorted by their UTF-8 bytes, not by .NET's
-/// culture-sensitive default.
+/// The order in which the entries of sorted sets and maps are serialized. To match Rust, strings are sorted by their UTF-8 bytes instead of
+/// with .NET's culture-sensitive comparer.
 /// </summary>
 internal static class WireOrder<T>
 {

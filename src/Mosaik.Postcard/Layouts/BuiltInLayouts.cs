@@ -7,8 +7,8 @@ using Mosaik.Postcard.Building;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Creates the layout nodes of built-in types. Types with the same encoding get the same node. The names are persisted and sent to peers,
-/// so they must not change.
+/// Creates the schema descriptions (layout nodes) of built-in types. Types that have the same encoding get the same description. The type
+/// names used here are persisted and sent to peers, so they must not change.
 /// </summary>
 internal static class BuiltInLayouts
 {

@@ -3,12 +3,14 @@ using System.Collections.Immutable;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// The schema of the types of a group, collection or stream: their members, cases and defaults (docs/protocol/layouts.md). Postcard is not
-/// self-describing, so layouts are compared to detect incompatible changes between application releases.
+/// The schema of the data types that a group, collection or stream uses: their fields, union cases and default values
+/// (docs/protocol/layouts.md). Postcard is not self-describing, so layouts are compared to detect incompatible changes between application
+/// releases.
 /// </summary>
 /// <remarks>
-/// The types form a graph, which has cycles if a type is recursive. Node 0 lists the roles, such as "key" and "value". A layout also
-/// records the members that other releases had (<see cref="Merge"/>). Layouts are immutable, and equal if their encodings are.
+/// A layout is a graph with one node per type, and has cycles if a type is recursive. Node 0 is the root and lists the roles. A role is a
+/// named top-level type, such as a map's "key" or "value". After <see cref="Merge"/>, a layout also includes fields that exist only in
+/// other releases. Layouts are immutable, and are compared by their serialized bytes.
 /// </remarks>
 internal sealed class Layout : IEquatable<Layout>
 {
@@ -20,7 +22,7 @@ internal sealed class Layout : IEquatable<Layout>
 
     public ImmutableArray<LayoutMember> Roles => Nodes[0].Members;
 
-    /// <summary>The serialized layout. Readers reject more than <see cref="LayoutCodec.MaxBytes"/>.</summary>
+    /// <summary>The serialized layout. It cannot be decoded if it is larger than <see cref="LayoutCodec.MaxBytes"/>.</summary>
     public ReadOnlyMemory<byte> Encoded => _encoded ??= LayoutCodec.Encode(this);
 
     /// <summary>Builds a layout from the converter of each role.</summary>
@@ -28,8 +30,9 @@ internal sealed class Layout : IEquatable<Layout>
         new LayoutBuilder().Build(roles);
 
     /// <summary>
-    /// Builds a layout of only the roles that contain a record, enum or union, or returns null if none does. Use it for objects whose id is
-    /// derived from their type names, because any other type is fully described by its name.
+    /// Builds a layout that includes only the roles whose types contain a record, enum or union. Returns null if there is no such role. Use
+    /// this method if the group, collection or stream id is derived from the type names. The omitted types cannot change without changing
+    /// their names, and therefore the id.
     /// </summary>
     public static Layout? OfTypesWithMembers(IEnumerable<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
         roles.Where(static role => Of(role).Nodes.Any(static node => node.IsTagged || node.Kind == NodeKind.Record)).ToArray() is [_, ..] described
@@ -40,12 +43,16 @@ internal sealed class Layout : IEquatable<Layout>
     public static Layout? Decode(ReadOnlySpan<byte> bytes) => LayoutCodec.Decode(bytes);
 
     /// <summary>
-    /// Returns a message with the type, the member and the fix if <paramref name="other"/> is incompatible, or else null. For a
-    /// <see cref="LayoutUse.Message"/>, the other release is the sender. A role that only one side has is not compared.
+    /// Checks whether <paramref name="other"/> is compatible with this layout. Returns null if so, or else an error message that names the
+    /// conflicting member and suggests a fix. For <see cref="LayoutUse.Message"/> roles, <paramref name="other"/> describes the sender.
+    /// Roles that exist in only one layout are ignored.
     /// </summary>
     public string? FindConflict(Layout other) => Equals(other) ? null : new LayoutCheck(this, other).Run();
 
-    /// <summary>Returns this layout, extended by the additional current and removed members of a compatible layout.</summary>
+    /// <summary>
+    /// Returns a copy of this layout that also includes all members that exist only in <paramref name="other"/>. The layouts must be
+    /// compatible.
+    /// </summary>
     public Layout Merge(Layout other) => Equals(other) ? this : new LayoutMerge(this, other).Run();
 
     public LayoutMember? FindRole(string role) => Roles.FirstOrDefault(member => member.Name == role);

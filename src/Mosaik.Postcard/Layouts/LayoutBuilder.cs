@@ -2,14 +2,17 @@ using System.Collections.Immutable;
 
 namespace Mosaik.Postcard.Layouts;
 
-/// <summary>Builds a layout from converters, so that it always matches the actual encoding.</summary>
+/// <summary>
+/// Builds a <see cref="Layout"/>, a schema with one node per type. The schema is derived from the converters, so it always matches the
+/// actual encoding.
+/// </summary>
 internal sealed class LayoutBuilder
 {
     private readonly Dictionary<PostcardConverter, int> _indexes = new(ReferenceEqualityComparer.Instance);
     private readonly Dictionary<int, int> _options = [];
     private readonly List<LayoutNode?> _nodes = [null];
 
-    /// <summary>The converter of each node; null for the root and for the option of a nullable reference.</summary>
+    /// <summary>The converters, by node index. The root node and the Option nodes that wrap nullable references have no converter.</summary>
     public List<PostcardConverter?> Converters { get; } = [null];
 
     public static string NameOf(Type type) => LayoutCodec.Truncate(type.Name.Split('`')[0]);
@@ -30,10 +33,13 @@ internal sealed class LayoutBuilder
 
     public LayoutMember Member(string name, PostcardConverter converter, ulong tag = 0) => new(LayoutCodec.Truncate(name), Add(converter), tag);
 
-    /// <summary>A node whose members are element types.</summary>
+    /// <summary>Creates the node for a collection or option type. The node's members describe the element types.</summary>
     public LayoutNode Container(NodeKind kind, params PostcardConverter[] elements) => new(kind, "", [.. elements.Select(e => Member("", e))]);
 
-    /// <summary>A member of a record. A nullable reference is an option that has no converter of its own.</summary>
+    /// <summary>
+    /// Describes a property or field of a record. If <paramref name="isOption"/> is true, the member is a nullable reference, and its type
+    /// is wrapped in an Option node.
+    /// </summary>
     public LayoutMember Member(string name, PostcardConverter converter, bool isOption)
     {
         var member = Member(name, converter);
@@ -55,7 +61,7 @@ internal sealed class LayoutBuilder
         if (_indexes.TryGetValue(converter, out var index))
             return index;
 
-        // Reserve the index first, because a recursive type's description refers to it.
+        // Reserve the node index before describing the type, because a recursive type refers to its own index.
         _indexes[converter] = index = _nodes.Count;
         _nodes.Add(null);
         Converters.Add(converter);
@@ -64,7 +70,8 @@ internal sealed class LayoutBuilder
         return index;
     }
 
-    // Only outermost records use their defaults, and evaluating them runs constructors of the application.
+    // Records the default values for top-level records only. Nested records never use defaults, and evaluating defaults runs application
+    // constructors.
     private void AddDefaults(int index, HashSet<int> seen)
     {
         if (!seen.Add(index))

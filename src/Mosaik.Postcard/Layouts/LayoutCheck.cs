@@ -1,12 +1,15 @@
 namespace Mosaik.Postcard.Layouts;
 
-/// <summary>Compares the layouts of two releases by the rules of docs/data.md#changing-a-type, and explains the first conflict.</summary>
+/// <summary>
+/// Checks whether the schemas (layouts) of two application releases are compatible, and describes the first conflict. The rules are in
+/// docs/data.md#changing-a-type.
+/// </summary>
 /// <remarks>The other layout is untrusted, so the traversal is iterative and its work is bounded.</remarks>
 /// <param name="own">This release's layout.</param>
-/// <param name="other">The recorded layout, or a peer's.</param>
+/// <param name="other">The layout to compare with, which was either stored with the data or received from a peer.</param>
 internal sealed class LayoutCheck(Layout own, Layout other)
 {
-    // The maximum number of member comparisons. Two legitimate layouts of the maximum size need a small fraction of this.
+    // The maximum number of member comparisons. Even the largest legitimate layouts stay far below this limit.
     private const int MaxWork = 1 << 18;
 
     private const string Migrate = "or move the data to a new name.";
@@ -62,7 +65,8 @@ internal sealed class LayoutCheck(Layout own, Layout other)
             Visit(pair with { Own = mine.Members[i].Type, Other = theirs.Members[i].Type, IsOutermost = false });
     }
 
-    // The two ends of a stream may be different programs that declare the same bytes with different types.
+    // Applies the more lenient rules for stream messages. The producer and the consumer may be different programs, so they may use
+    // different types as long as the encoding is the same.
     private bool TryCompareMessage(Pair pair, LayoutNode mine, LayoutNode theirs)
     {
         if (mine.Kind == NodeKind.Opaque || theirs.Kind == NodeKind.Opaque)
@@ -124,7 +128,8 @@ internal sealed class LayoutCheck(Layout own, Layout other)
                 + $"Restore {mine.Name} and append the member to the outermost record, {Migrate}";
         }
 
-        // A required member disables the defaults of all members before it, so the last member without a default is the cause.
+        // Report the last extra member that has no default. Earlier members may be valid themselves: a default is recorded only if no
+        // required member follows it.
         if ((pair.Use == LayoutUse.Message && !isOwn) || extra.LastOrDefault(static member => member.Default is null) is not { } required)
             return null;
         return $"{DescribeExtra(required)} It is neither nullable nor has a constant default, so the release that has it could not read the other's values. "
@@ -187,6 +192,6 @@ internal sealed class LayoutCheck(Layout own, Layout other)
             : null;
     }
 
-    /// <summary>The types that the two layouts have at the same path, such as "Order.Lines".</summary>
+    /// <summary>Two corresponding types to compare, as a node index in each layout. Path names their location, such as "Order.Lines".</summary>
     private readonly record struct Pair(int Own, int Other, LayoutUse Use, bool IsOutermost, string Path);
 }

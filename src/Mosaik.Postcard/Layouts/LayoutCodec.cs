@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace Mosaik.Postcard.Layouts;
 
-/// <summary>Encodes and decodes layouts (docs/protocol/layouts.md#encoding). Decoding rejects dangling indexes and malformed nodes.</summary>
+/// <summary>
+/// Encodes and decodes type schemas, called layouts (docs/protocol/layouts.md#encoding). Decoding rejects out-of-range type indexes and
+/// malformed nodes.
+/// </summary>
 internal static class LayoutCodec
 {
     /// <summary>The maximum encoded size, which also bounds the number of types and members.</summary>

@@ -3,8 +3,9 @@ using System.Numerics;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Detects whether an encoded value uses schema additions that another release does not know: appended members, added enum members or union
-/// cases, and wider integers. Instances are immutable.
+/// The differences between this application release's schema (layout) and another release's schema. Detects whether an encoded value uses
+/// an addition that the other release does not know: an appended field, a new enum member or union case, or a widened integer. Instances
+/// are immutable.
 /// </summary>
 internal sealed class LayoutGap
 {
@@ -15,7 +16,8 @@ internal sealed class LayoutGap
     private readonly IReadOnlyList<PostcardConverter?> _converters;
     private readonly (int Own, int Other) _root;
 
-    // The pairs of types that have a difference at some depth. All other types are skipped as a whole.
+    // The (own, other) node indexes of the types that differ between the layouts, directly or in a nested type. Values of all other types
+    // are skipped without inspection.
     private readonly HashSet<(int, int)> _differing = [];
 
     private LayoutGap(Layout own, IReadOnlyList<PostcardConverter?> converters, Layout other, (int, int) root)
@@ -43,12 +45,16 @@ internal sealed class LayoutGap
     }
 
     /// <summary>
-    /// Compares two layouts for one role. Returns null if the other release can read every value, or does not describe the role.
+    /// Compares one top-level type in two layouts. Returns null if the other release can read every value of the type, or if the other
+    /// layout does not include the type.
     /// </summary>
-    /// <param name="own">This release's layout, before any merge.</param>
-    /// <param name="converters">The converters of its nodes.</param>
-    /// <param name="other">A layout that has passed <see cref="Layout.FindConflict"/> against it, which bounds the work here too.</param>
-    /// <param name="role">The role.</param>
+    /// <param name="own">This release's layout. It must not have been merged with another layout.</param>
+    /// <param name="converters">The converters for <paramref name="own"/>, by node index.</param>
+    /// <param name="other">
+    /// The other release's layout. It must have passed <see cref="Layout.FindConflict"/>, whose complexity limit also bounds the cost of
+    /// this method.
+    /// </param>
+    /// <param name="role">The name of the top-level type in the layouts, such as "key" or "value".</param>
     public static LayoutGap? Between(Layout own, IReadOnlyList<PostcardConverter?> converters, Layout other, string role) =>
         own.FindRole(role) is { } mine && other.FindRole(role) is { IsRemoved: false } theirs
         && new LayoutGap(own, converters, other, (mine.Type, theirs.Type)) is { _differing.Count: > 0 } gap ? gap : null;
@@ -85,7 +91,8 @@ internal sealed class LayoutGap
         }
     }
 
-    // Recursion is bounded by the writer's depth limit, because the value was just written. Unparsable bytes are reported as unknown.
+    // Reads one value and returns the path of the first part that is unknown to the other release or cannot be parsed. The value was
+    // encoded locally, so the writer's depth limit bounds the recursion.
     private string? Walk(ref PostcardReader reader, (int Own, int Other) pair, string path)
     {
         var mine = _own.Nodes[pair.Own];
@@ -95,7 +102,8 @@ internal sealed class LayoutGap
         switch (mine.Kind)
         {
             case NodeKind.Signed or NodeKind.Unsigned:
-                // A zigzag varint fits a signed width exactly if it fits the same unsigned width.
+                // The same check works for signed integers: a value fits in n signed bits if and only if its zigzag encoding fits in n
+                // bits.
                 return reader.TryReadUInt128(out var number) && number >> theirs.Size == 0 ? null : $"values of {path} that do not fit {theirs.Name}";
             case NodeKind.Enum or NodeKind.Flags:
                 return reader.TryReadUInt64(out var value) ? FindInEnum(mine, theirs, value) : path;
@@ -137,7 +145,7 @@ internal sealed class LayoutGap
             if (Walk(ref reader, (member.Type, known?.Type ?? None), path) is { } unknown)
                 return unknown;
 
-            // A release without the member acts as if it had its default.
+            // A field that the other release lacks is harmless only if it has its default value.
             if (known is null && !bytes[..(rest - reader.Unread.Length)].SequenceEqual(member.Default))
                 return path;
         }
@@ -163,7 +171,7 @@ internal sealed class LayoutGap
         return null;
     }
 
-    // Only the option of a nullable reference has no converter.
+    // Skips one value. The only nodes without a converter are the Option nodes that wrap nullable references.
     private bool Skip(ref PostcardReader reader, int node) => _converters[node] is { } converter
         ? converter.TrySkip(ref reader)
         : reader.TryReadOption(out var isSome) && (!isSome || Skip(ref reader, _own.Nodes[node].Members[0].Type));

@@ -3,11 +3,14 @@ using System.Collections.Immutable;
 namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
-/// Merges two compatible layouts. Members that only the other layout has are added and marked as removed, and record members that either
-/// lacks are marked as possibly absent. The result describes every stored value, whichever release wrote it.
+/// Merges the compatible schemas (layouts) of two application releases, so that the result describes the stored values of both. A member
+/// that exists only in the other layout is added and marked IsRemoved. A record field that is missing from either layout is marked
+/// MayBeAbsent.
 /// </summary>
 /// <param name="own">This release's layout, which supplies the names and integer widths.</param>
-/// <param name="other">A layout that has passed <see cref="LayoutCheck"/> against it, which bounds the pairs of types here too.</param>
+/// <param name="other">
+/// The other release's layout. It must have passed <see cref="LayoutCheck"/>, whose complexity limit also bounds the cost of the merge.
+/// </param>
 internal sealed class LayoutMerge(Layout own, Layout other)
 {
     private const int None = LayoutMember.NoType;
@@ -48,7 +51,7 @@ internal sealed class LayoutMerge(Layout own, Layout other)
     private LayoutNode Merge(LayoutNode mine, LayoutNode theirs)
     {
         if (mine.Kind != theirs.Kind && !(mine.IsEnum && theirs.IsEnum))
-            return Copy(mine, isOwn: true); // only message types may differ in kind, and messages are not stored
+            return Copy(mine, isOwn: true); // only message types can differ in kind; messages are never stored, so no merge is needed
         var known = theirs.Members.Select((member, i) => (Key: KeyOf(theirs, member, i), member)).ToLookup(static x => x.Key, static x => x.member);
         var keys = mine.Members.Select((member, i) => KeyOf(mine, member, i)).ToList();
         var members = mine.Members.Select((member, i) => known[keys[i]].FirstOrDefault() is { } same

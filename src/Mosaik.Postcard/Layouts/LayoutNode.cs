@@ -2,10 +2,16 @@ using System.Collections.Immutable;
 
 namespace Mosaik.Postcard.Layouts;
 
-/// <summary>The kind of type that a layout node describes. The values are persisted and sent to peers, so they must not change.</summary>
+/// <summary>
+/// The kind of type that a node in a schema (<see cref="Layout"/>) describes. The numeric values are persisted and sent to peers, so they
+/// must not change.
+/// </summary>
 internal enum NodeKind : byte
 {
-    /// <summary>The root. Its members are the roles of a group, collection or stream, each tagged with a <see cref="LayoutUse"/>.</summary>
+    /// <summary>
+    /// The root node. Its members are the roles: the named top-level types of a group, collection or stream, such as "key" and "value".
+    /// Each role is tagged with a <see cref="LayoutUse"/>.
+    /// </summary>
     Roles = 0,
 
     /// <summary>A type with a custom converter, whose encoding is unknown.</summary>
@@ -36,7 +42,7 @@ internal enum NodeKind : byte
     /// <summary>A <c>[Flags]</c> enum, with one member for each bit.</summary>
     Flags = 12,
 
-    /// <summary>A closed hierarchy; its members are the cases.</summary>
+    /// <summary>A base type with a fixed set of derived types. The node's members are the derived types (union cases).</summary>
     Union = 13,
 }
 
@@ -45,21 +51,21 @@ internal enum NodeKind : byte
 /// </summary>
 internal enum LayoutUse : byte
 {
-    /// <summary>Stored or replicated: all releases must read each other's values.</summary>
+    /// <summary>The type is stored or replicated, so all application releases must be able to read each other's values.</summary>
     Value = 0,
 
-    /// <summary>Compared by its bytes: only names may change.</summary>
+    /// <summary>Values are compared by their encoded bytes, so renaming is the only change allowed.</summary>
     Key = 1,
 
-    /// <summary>Sent one way and not stored: only the receiver must be able to read it.</summary>
+    /// <summary>Values are sent but never stored, so only the receiver must be able to read the sender's values.</summary>
     Message = 2,
 }
 
-/// <summary>One type of a layout.</summary>
+/// <summary>Describes one type in a layout.</summary>
 /// <param name="Kind">The kind of type.</param>
-/// <param name="Name">The name of the type, without its namespace. It is compared only for a scalar.</param>
+/// <param name="Name">The type's name, without its namespace. Compatibility checks ignore the name, except for scalar types.</param>
 /// <param name="Members">The members, cases, or element types.</param>
-/// <param name="Size">The bits of an integer, or the length of an inline array.</param>
+/// <param name="Size">The width of an integer in bits, or the length of an inline array.</param>
 internal sealed record LayoutNode(NodeKind Kind, string Name, ImmutableArray<LayoutMember> Members, int Size = 0)
 {
     /// <summary>Whether members are identified by their tags rather than by their positions.</summary>
@@ -70,20 +76,26 @@ internal sealed record LayoutNode(NodeKind Kind, string Name, ImmutableArray<Lay
     public bool IsInteger => Kind is NodeKind.Signed or NodeKind.Unsigned;
 }
 
-/// <summary>A member of a record or an enum, a case of a union, an element type, or a role.</summary>
-/// <param name="Name">Its name; empty for an element type.</param>
-/// <param name="Type">The index of its type in the layout; <see cref="NoType"/> for a member of an enum.</param>
-/// <param name="Tag">The value of an enum member, the tag of a case, or the use of a role.</param>
+/// <summary>A child of a <see cref="LayoutNode"/>: a record field, enum member, union case, element type or role.</summary>
+/// <param name="Name">The member's name. Empty for an element type.</param>
+/// <param name="Type">The node index of the member's type, or <see cref="NoType"/> for an enum member.</param>
+/// <param name="Tag">An enum member's value, a union case's tag, or a role's <see cref="LayoutUse"/>.</param>
 internal sealed record LayoutMember(string Name, int Type, ulong Tag = 0)
 {
     public const int NoType = -1;
 
-    /// <summary>The encoded value that the member has when a value lacks it; null if it is required or not in an outermost record.</summary>
+    /// <summary>
+    /// The encoded default value, used when serialized data does not include this member. Null if the member is required or does not belong
+    /// to a top-level record.
+    /// </summary>
     public byte[]? Default { get; init; }
 
-    /// <summary>Whether some release lacked the member, so that values without it may exist.</summary>
+    /// <summary>Whether stored values may lack this member, because some application release did not have it.</summary>
     public bool MayBeAbsent { get; init; }
 
-    /// <summary>Whether only other releases have the member, so that values with it may exist although this release cannot read it.</summary>
+    /// <summary>
+    /// Whether this member exists only in other application releases. Stored values may contain the member, but this release cannot read
+    /// it.
+    /// </summary>
     public bool IsRemoved { get; init; }
 }

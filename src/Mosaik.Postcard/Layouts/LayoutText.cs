@@ -3,7 +3,7 @@ using System.Text;
 
 namespace Mosaik.Postcard.Layouts;
 
-/// <summary>Formats layouts for display.</summary>
+/// <summary>Formats type schemas (<see cref="Layout"/>) as human-readable text.</summary>
 internal static class LayoutText
 {
     private const int MaxShownDepth = 4;

@@ -15,7 +15,9 @@ internal sealed class KeyFetcher(Uri issuer, HttpClient? sharedClient) : IDispos
     // Redirects are disabled, because they would bypass IsSafe.
     private readonly HttpClient _http = sharedClient ?? new HttpClient(new SocketsHttpHandler { AllowAutoRedirect = false, PooledConnectionLifetime = RequestTimeout });
 
-    /// <summary>Whether the URL is protected against key injection by an on-path attacker: HTTPS, or HTTP on loopback.</summary>
+    /// <summary>
+    /// Whether the URL uses HTTPS, or HTTP on loopback. With any other URL, a man-in-the-middle attacker could substitute the keys.
+    /// </summary>
     public static bool IsSafe(Uri address) =>
         address.IsAbsoluteUri && (address.Scheme == Uri.UriSchemeHttps || (address.Scheme == Uri.UriSchemeHttp && address.IsLoopback));
 
@@ -50,7 +52,9 @@ internal sealed class KeyFetcher(Uri issuer, HttpClient? sharedClient) : IDispos
     private static string? GetString(JsonElement json, string name) =>
         json.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.String ? value.GetString() : null;
 
-    /// <summary>Parses a signing key. Returns null for other and unsupported keys, which RFC 7517 §5 says to ignore.</summary>
+    /// <summary>
+    /// Parses a JSON Web Key. Returns null if the key is unsupported or not meant for signing. RFC 7517 §5 says to ignore such keys.
+    /// </summary>
     private static JwtKey? ParseKey(JsonElement json)
     {
         try

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Tickets.Driver;
 
-/// <summary>Log messages of key refresh and token renewal.</summary>
+/// <summary>Log messages for signing key refresh and token renewal.</summary>
 internal static partial class TicketsLog
 {
     [LoggerMessage(2301, LogLevel.Warning,

@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Tickets.Tdx;
 
 /// <summary>
-/// The measurement registers that identify the software in an Intel TDX trust domain, each as 96 hexadecimal digits. A
-/// quote contains all registers. For a validator, set only the registers to check.
+/// The measurement registers that identify the software in an Intel TDX trust domain, each as 96 hexadecimal digits. In a parsed
+/// attestation quote, all registers are set. When you configure a validator, set only the registers that you want to check.
 /// </summary>
 public sealed record TdxMeasurements
 {
@@ -33,7 +33,7 @@ public sealed record TdxMeasurements
         static (id, register) => id.Derive(
             register.Value is { } value ? Convert.FromHexString(value) : Enumerable.Repeat(register.Filler, Bytes).ToArray()));
 
-    /// <summary>The registers, each with the filler byte that represents it in the signature when it is not set.</summary>
+    /// <summary>The registers. If a register is not set, its filler byte is hashed into <see cref="Signature"/> in place of the value.</summary>
     private (string Name, string? Value, byte Filler)[] Registers =>
         [("MRTD", Mrtd, 9), ("RTMR0", Rtmr0, 1), ("RTMR1", Rtmr1, 2), ("RTMR2", Rtmr2, 3), ("RTMR3", Rtmr3, 4)];
 

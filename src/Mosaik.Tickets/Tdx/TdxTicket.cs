@@ -8,7 +8,7 @@ using ZstdSharp;
 namespace Mosaik.Tickets.Tdx;
 
 /// <summary>
-/// A ticket with a TDX attestation quote whose report data binds it to a node, a network and a time. See
+/// A credential that contains an Intel TDX attestation quote. The quote's report data binds the quote to one node, network and time. See
 /// docs/tickets.md#intel-tdx.
 /// </summary>
 public sealed class TdxTicket
@@ -77,8 +77,7 @@ public sealed class TdxTicket
     /// <param name="data">The ticket data, which may be untrusted.</param>
     /// <param name="ticket">The parsed ticket, or null if parsing failed.</param>
     /// <returns>
-    /// False if the data is not a TDX ticket, exceeds 64 KiB when decompressed, or contains a quote for different
-    /// report data.
+    /// False if the data is not a TDX ticket or exceeds 64 KiB when decompressed, or if the quote's report data does not match the ticket.
     /// </returns>
     public static bool TryParse(ReadOnlySpan<byte> data, [NotNullWhen(true)] out TdxTicket? ticket)
     {
@@ -104,7 +103,7 @@ public sealed class TdxTicket
             || !reader.TryReadVariant(2, out var expirationVariant) || (expirationVariant == 1 && !reader.TryReadTimestamp(out end)))
             return false;
 
-        // The digest covers whole seconds and encodes "never" as Unix time 0, so an expiration at time 0 is ambiguous and rejected.
+        // Reject an expiration at Unix time 0. The digest uses 0 for "never expires", so both values would have the same digest.
         if (expirationVariant == 1 && end.ToUnixTimeSeconds() == 0)
             return false;
         var expiration = expirationVariant == 1 ? Expiration.At(TruncateToSeconds(end)) : Expiration.Never;

@@ -9,8 +9,8 @@ namespace Mosaik.Tickets.Tdx;
 /// Admits nodes that run the expected software in an Intel TDX trust domain. This type is immutable and thread-safe.
 /// </summary>
 /// <remarks>
-/// All options except the callback and <see cref="TimeProvider"/> are part of the id of a group that uses the
-/// validator, as with <c>Tdx</c> in Rust mosaik.
+/// If a group uses this validator, all settings except the verification callback and <see cref="TimeProvider"/> are hashed into the group
+/// id, as in Rust mosaik. Changing a setting therefore creates a different group.
 /// </remarks>
 public sealed record TdxValidator : ITicketValidator
 {
@@ -65,8 +65,8 @@ public sealed record TdxValidator : ITicketValidator
     public DateTimeOffset? NotBefore { get; init; }
 
     /// <summary>
-    /// The maximum time from a ticket's quote to its expiration. If it is set, tickets that never expire are also
-    /// rejected. Null (the default) means no limit.
+    /// The maximum time between the creation of a ticket's quote and the ticket's expiration. If this is set, tickets that never expire are
+    /// also rejected. Null (the default) means no limit.
     /// </summary>
     public TimeSpan? MaxLifetime { get; init; }
 

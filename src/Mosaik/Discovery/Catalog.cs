@@ -88,7 +88,9 @@ public sealed class Catalog
         }
     }
 
-    /// <summary>All signed entries, including this node's. A catalog sync sends these entries.</summary>
+    /// <summary>
+    /// All signed entries, including this node's entry. This node sends these entries when it synchronizes catalogs with a peer.
+    /// </summary>
     public IEnumerable<SignedPeerEntry> AllSigned => WithLocal(NowMs);
 
     private long NowMs => _timeProvider.GetUtcNow().ToUnixTimeMilliseconds();

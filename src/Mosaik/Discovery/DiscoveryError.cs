@@ -11,7 +11,7 @@ public enum DiscoveryError
     /// <summary>The other node belongs to another network.</summary>
     DifferentNetwork,
 
-    /// <summary>A peer entry does not have a valid signature of the node that it describes.</summary>
+    /// <summary>A peer entry is not validly signed by the node that it describes.</summary>
     InvalidSignature,
 
     /// <summary>The operation would change the id of a peer entry, which is not allowed.</summary>

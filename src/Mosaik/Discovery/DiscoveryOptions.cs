@@ -71,17 +71,16 @@ public sealed record DiscoveryOptions
     public TimeSpan? MaxRtt { get; init; }
 
     /// <summary>
-    /// How often a node without gossip neighbors polls the DHT (<see cref="NetworkOptions.DhtNodes"/>) for peers.
-    /// Random jitter adds up to a third. The interval is 12 times as long when the node has neighbors, or after many
-    /// polls have found no peer. It must be between 1 second and 1 hour. The default is 5 seconds.
+    /// How often a node without gossip neighbors polls the DHT (<see cref="NetworkOptions.DhtNodes"/>) for peers. Random jitter lengthens
+    /// the interval by up to a third. The interval is multiplied by 12 when the node has neighbors, or after many polls have found no peer.
+    /// The value must be between 1 second and 1 hour. The default is 5 seconds.
     /// </summary>
     public TimeSpan DhtPollInterval { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How often a node republishes itself in the shared DHT record. It also does so when its address changes or it is
-    /// missing from the record; with <see cref="DhtScheme.SlotChain"/>, only when it is missing. The interval must be
-    /// between 10 seconds and 10 minutes, because other nodes remove the node after 15 minutes. The default is 5
-    /// minutes.
+    /// How often a node republishes its address in the shared DHT record. The node also republishes when its address changes or when the
+    /// record no longer lists the node. With <see cref="DhtScheme.SlotChain"/>, the node republishes only when it is no longer listed. The
+    /// interval must be between 10 seconds and 10 minutes, because a listing expires after 15 minutes. The default is 5 minutes.
     /// </summary>
     public TimeSpan DhtPublishInterval { get; init; } = TimeSpan.FromMinutes(5);
 
@@ -91,14 +90,20 @@ public sealed record DiscoveryOptions
     /// </summary>
     public GossipOptions Gossip { get; init; } = new();
 
-    /// <summary>Whether the node only reads the catalogs of other nodes, without joining them or introducing them to each other.</summary>
+    /// <summary>
+    /// Whether this node is a read-only observer. An observer downloads other nodes' catalogs, but does not join gossip or share peer
+    /// entries.
+    /// </summary>
     internal bool IsObserver { get; init; }
 
     internal long PurgeAfterMs => (long)PurgeAfter.TotalMilliseconds;
 
     internal long MaxTimeDriftMs => (long)MaxTimeDrift.TotalMilliseconds;
 
-    /// <summary>The maximum age of an entry when it is announced. It leaves a margin for peers that tolerate less clock skew.</summary>
+    /// <summary>
+    /// The maximum age of the local peer entry's timestamp when the entry is announced. The limit is well below <see cref="MaxTimeDrift"/>,
+    /// because peers may be configured to tolerate less clock skew.
+    /// </summary>
     internal long MaxAnnouncedAgeMs => Math.Min(5_000, MaxTimeDriftMs / 2);
 
     private const string NamePrefix = nameof(DiscoveryOptions) + ".";

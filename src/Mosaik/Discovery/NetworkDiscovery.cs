@@ -98,8 +98,8 @@ public sealed class NetworkDiscovery
     public bool ReplaceTicket(Ticket ticket) => Change((entry, now) => entry.ReplaceTicket(now, ticket));
 
     /// <summary>
-    /// Adds a signed peer entry that the application obtained out of band to the catalog. This does not start a catalog
-    /// sync.
+    /// Adds a signed peer entry to the catalog. Use it for entries that the application has obtained out of band. This does not start a
+    /// catalog sync.
     /// </summary>
     /// <param name="entry">The entry.</param>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
@@ -138,8 +138,8 @@ public sealed class NetworkDiscovery
         _driver.ClearUnsignedAsync(cancellationToken);
 
     /// <summary>
-    /// Exchanges catalogs with a peer, so that each node learns all entries that the other has. Concurrent calls for
-    /// the same peer share a connection if that does not affect the result.
+    /// Exchanges catalogs with a peer, so that each node learns all entries that the other node has. Concurrent calls for the same peer may
+    /// share one exchange, provided that it has not sent this node's catalog yet.
     /// </summary>
     /// <param name="address">The peer. If only a <see cref="PeerId"/> is given, its addresses are looked up.</param>
     /// <param name="cancellationToken">
@@ -220,7 +220,10 @@ public sealed class NetworkDiscovery
         }
     }
 
-    /// <summary>Syncs with a peer that must have this node's entry before it accepts a link. Clock skew is not an error here.</summary>
+    /// <summary>
+    /// Exchanges catalogs with a peer without treating clock skew as an error. Used before opening a link to a peer that accepts links only
+    /// from nodes in its catalog.
+    /// </summary>
     internal async ValueTask SyncIgnoringClockSkewAsync(EndpointAddress address, CancellationToken cancellationToken)
     {
         try
@@ -247,7 +250,10 @@ public sealed class NetworkDiscovery
         return Change((entry, now) => entry.RemoveStreams(now, copy));
     }
 
-    /// <summary>Withdraws a group, lists another one and replaces the announced definitions, all in one version of the entry.</summary>
+    /// <summary>
+    /// Atomically updates this node's peer entry: removes the group <paramref name="before"/>, adds the group <paramref name="after"/>, and
+    /// replaces the ticket that describes this node's groups.
+    /// </summary>
     internal bool ReplaceGroup(GroupId? before, GroupId? after, Ticket? definitions) => Change((entry, now) =>
     {
         if (before is { } withdrawn && before != after)
@@ -258,8 +264,9 @@ public sealed class NetworkDiscovery
     });
 
     /// <summary>
-    /// Subscribes to the producers of a stream, under its id and an optional alias. Producers are not filtered by round-trip time; use
-    /// <see cref="Catalog.Get"/> for that. Pass a signal to share it with other event sources. The caller must dispose the result.
+    /// Subscribes to changes in the producers of a stream, which may advertise either its id or <paramref name="alias"/>. Producers are not
+    /// filtered by round-trip time; use <see cref="Catalog.Get"/> for that. Pass <paramref name="signal"/> to wait for several event
+    /// sources with one signal. The caller must dispose the result.
     /// </summary>
     internal StreamPeers FollowStream(StreamId stream, Signal? signal = null, StreamId? alias = null) => _driver.Hub.Follow(
         alias is { } second ? [stream, second] : [stream],
@@ -274,13 +281,15 @@ public sealed class NetworkDiscovery
         },
         signal);
 
-    /// <summary>Creates an initially empty subscription to individual peers. The caller must dispose it.</summary>
+    /// <summary>Creates a subscription to changes in individual peers, with no peers selected yet. The caller must dispose it.</summary>
     internal PeerFollower FollowPeers(Signal signal) => new(_driver.Hub, signal);
 
     /// <summary>Records a round-trip time measured on a connection to a peer.</summary>
     internal void SampleRtt(PeerId peer, TimeSpan rtt) => _driver.SampleRtt(peer, rtt);
 
-    /// <summary>Computes the smoothed round-trip time including a sample that the loop has not processed yet.</summary>
+    /// <summary>
+    /// Returns what the peer's smoothed round-trip time will be once <paramref name="sample"/> is included. Does not record the sample.
+    /// </summary>
     internal TimeSpan? RttWith(PeerId peer, TimeSpan? sample)
     {
         if (peer == _driver.Node.Id)

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-// Operations that return a modified entry. Each effective change advances the version once, to max(update, now) + 1.
+// Operations that return a modified copy of the entry. Each change sets the version's update time to max(previous update time, now) + 1 ms.
 public sealed partial class PeerEntry
 {
     /// <summary>Returns a copy of this entry with a different address. The version always advances.</summary>
@@ -106,9 +106,7 @@ public sealed partial class PeerEntry
         return WithTickets(Tickets.RemoveRange(old.Select(static t => t.Id)).SetItem(ticket.Id, ticket), now);
     }
 
-    /// <summary>
-    /// Adds or removes ids by copying the encoded bytes around them, so that an entry with thousands of streams need not be decoded.
-    /// </summary>
+    /// <summary>Adds or removes ids by splicing the encoded bytes, which avoids decoding an entry that may list thousands of streams.</summary>
     private PeerEntry Change<T>(PeerEntryLayout.IdSpan list, ReadOnlySpan<T> items, Func<T, UniqueId> idOf, bool isAdded, DateTimeOffset now)
     {
         var bytes = _bytes.Span;
@@ -142,7 +140,8 @@ public sealed partial class PeerEntry
 
     private PeerEntry WithTickets(ImmutableSortedDictionary<UniqueId, Ticket> tickets, DateTimeOffset now)
     {
-        // The lists are copied as bytes, because a node with thousands of groups changes a ticket whenever it opens one.
+        // Copy the tag, stream and group lists without decoding them. A ticket changes every time a group is opened, and a node may have
+        // thousands of groups.
         var bytes = _bytes.Span;
         var writer = new PostcardWriter(stackalloc byte[1024]);
         writer.WriteRaw(bytes[.._layout.VersionStart]);

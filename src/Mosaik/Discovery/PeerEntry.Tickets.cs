@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery;
 
-// Reading tickets.
+// Methods that look up and validate the entry's tickets (the credentials that a node publishes).
 public sealed partial class PeerEntry
 {
     private const int MaxExplainedTickets = 3;
@@ -74,9 +74,7 @@ public sealed partial class PeerEntry
     /// <summary>Returns a human-readable explanation of why <see cref="ValidateTickets"/> fails.</summary>
     /// <param name="validators">The validators.</param>
     /// <param name="now">The current time.</param>
-    /// <returns>
-    /// The reasons of the first validator that accepts no ticket, or null if every validator accepts a ticket.
-    /// </returns>
+    /// <returns>The explanation from the first validator that rejects all tickets, or null if every validator accepts a ticket.</returns>
     public string? ExplainTickets(IEnumerable<ITicketValidator> validators, DateTimeOffset now)
     {
         ArgumentNullException.ThrowIfNull(validators);

@@ -87,8 +87,8 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
     internal PeerEntryLayout Layout => _layout;
 
     /// <summary>
-    /// Whether the entry lacks the .NET marker (a "plain peer" in docs/protocol/). The node may also be an older .NET release, but only the
-    /// behavior of Rust nodes can be assumed.
+    /// Whether the protocol field lacks the .NET suffix (docs/protocol/ calls such a node a "plain peer"). The node runs either Rust mosaik
+    /// or an older .NET release, and is treated as a Rust node in both cases.
     /// </summary>
     internal bool IsRustPeer => _layout.IsRustPeer(_bytes.Span);
 
@@ -104,7 +104,7 @@ public sealed partial class PeerEntry : IEquatable<PeerEntry>
         return Create(OwnProtocolVersion, networkId, address, version);
     }
 
-    /// <summary>Creates the local node's entry, which carries the .NET marker.</summary>
+    /// <summary>Creates the local node's entry, with the .NET suffix in its protocol field.</summary>
     internal static PeerEntry CreateOwn(NetworkId networkId, EndpointAddress address, PeerVersion version) =>
         Create(OwnProtocolVersion + Encoding.ASCII.GetString(ImplementationMark), networkId, address, version);
 

@@ -27,7 +27,10 @@ public sealed class PeerInfo
         }
     }
 
-    /// <summary>Whether <see cref="Rtt"/> was read. A predicate that reads it must be reevaluated when it changes.</summary>
+    /// <summary>
+    /// Whether <see cref="Rtt"/> has been read. This reveals whether a peer filter depends on the round-trip time, and must therefore be
+    /// reevaluated when the round-trip time changes.
+    /// </summary>
     internal bool RttWasRead { get; private set; }
 
     /// <inheritdoc cref="PeerEntry.Id"/>

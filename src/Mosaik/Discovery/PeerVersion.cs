@@ -10,9 +10,9 @@ namespace Mosaik.Discovery;
 /// change.
 /// </summary>
 /// <remarks>
-/// Versions are ordered by start, then by update. Comparisons use the raw integers, and the
-/// <see cref="DateTimeOffset"/> properties are for display. When a node's clock jumps, its version restarts as if the
-/// process had restarted, so the start can be later than the update.
+/// Versions are ordered by start time, then by update time. Comparisons use the raw integers, and the <see cref="DateTimeOffset"/>
+/// properties are for display. When a node's clock jumps, the node increases the start time and resets the update time, as if it had
+/// restarted. After a backward jump, the start time can therefore be later than the update time.
 /// </remarks>
 /// <param name="Start">The start time of the process, in milliseconds since the Unix epoch.</param>
 /// <param name="Update">
@@ -58,7 +58,9 @@ public readonly partial record struct PeerVersion(long Start, long Update) : ICo
     /// <returns>The string.</returns>
     public string ToShortString() => (Update % MillisecondsPerWeek).ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>The version of an observer's entry in a sync. It expired long ago, so no node stores the entry.</summary>
+    /// <summary>
+    /// The version that an observer (a read-only node) uses in catalog syncs. It dates from 1970, so peers discard the entry as expired.
+    /// </summary>
     internal static PeerVersion OfObserver => new(1, 1);
 
     /// <summary>The first version of a process.</summary>
@@ -72,8 +74,8 @@ public readonly partial record struct PeerVersion(long Start, long Update) : ICo
     }
 
     /// <summary>
-    /// Returns a greater version with a new start and the current time as its update. The update may decrease, because the start is
-    /// compared first.
+    /// Returns the version to use as if the process had restarted: a greater start time, and the current time as the update time. The
+    /// result is always newer, even if the update time decreases, because start times are compared first.
     /// </summary>
     internal PeerVersion NextRun(long nowMs) => new(Math.Max(Saturating.Add(Start, 1), nowMs), nowMs);
 

@@ -3,14 +3,16 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Discovery;
 
-/// <summary>A validator whose settings may admit more nodes than its user expects.</summary>
+/// <summary>Implemented by ticket validators that can warn about settings that admit more nodes than the user may expect.</summary>
 internal interface ITicketWarning
 {
-    /// <summary>The risk and its fix, or null if there is none.</summary>
+    /// <summary>A description of the risk and how to fix it, or null if the settings are safe.</summary>
     string? Warning { get; }
 }
 
-/// <summary>Logs the warnings of validators, which have no logger, when a node first uses them.</summary>
+/// <summary>
+/// Logs each validator's warning when a node first uses the validator. Validators have no logger, so they cannot do this themselves.
+/// </summary>
 internal static partial class TicketWarnings
 {
     private static readonly ConditionalWeakTable<ITicketValidator, string> Logged = [];

@@ -7,14 +7,15 @@ namespace Mosaik.Primitives;
 /// observes is closed, waits fail instead of hanging.
 /// </summary>
 /// <remarks>
-/// <para>The first wait completes immediately if the condition is met, and otherwise at the next transition from not
-/// met to met. Each later wait <b>on the same object</b> completes once there has been such a transition since the
-/// previous wait completed, even if the transition happened before the call or has since been reversed. A loop of waits
-/// therefore misses nothing, and does not spin while the condition stays met.</para> <para>Conditions that are
-/// documented as met <i>while</i> a state holds, such as <c>When.Online()</c>, are level-triggered instead: every wait
-/// completes immediately as long as the state holds.</para> <para>A cancelled wait does not consume a transition, and
-/// concurrent waits complete on the same transition. A condition returned by <see cref="Not"/> or <see cref="Clone"/>
-/// has no history of earlier waits. This class is thread-safe and does not need to be disposed.</para>
+/// <para>By default, a condition is edge-triggered, and each instance remembers which transitions from "not met" to "met" it has reported.
+/// The first wait completes immediately if the condition is met, and otherwise at the next such transition. Each later wait <b>on the same
+/// instance</b> needs a new transition since the previous wait completed. That transition counts even if it happened before the call, or if
+/// the condition is no longer met. A loop of waits therefore misses nothing, and does not spin while the condition stays met.</para>
+/// <para>Conditions that are documented as met <i>while</i> a state holds, such as <c>When.Online()</c>, are level-triggered instead: every
+/// wait completes immediately as long as the state holds.</para>
+/// <para>A cancelled wait does not consume a transition, and concurrent waits complete on the same transition. A condition returned by
+/// <see cref="Not"/> or <see cref="Clone"/> has no history of earlier waits. This class is thread-safe and does not need to be
+/// disposed.</para>
 /// </remarks>
 public sealed class Condition
 {
@@ -84,7 +85,7 @@ public sealed class Condition
     /// <param name="cancellationToken">A token that cancels only this wait.</param>
     /// <returns>A task that completes when the condition is or has been met.</returns>
     /// <exception cref="TimeoutException">The condition was not met in time.</exception>
-    [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
+    [OverloadResolutionPriority(-1)] // makes WaitAsync(default) select the CancellationToken overload
     public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
         TimeLimit.WaitAsync(WaitAsync, timeout, _source.Time, _source.Subject, cancellationToken);
 
@@ -138,7 +139,7 @@ public sealed class Condition
     private static ValueTask NextChangeAsync(in ConditionSource.Snapshot state, CancellationToken cancellationToken) =>
         state.Error is { } error
             ? ValueTask.FromException(error())
-            : state.Changed!.WaitAsync(cancellationToken); // set as long as there is no error
+            : state.Changed!.WaitAsync(cancellationToken); // not null when Error is null
 
     private bool TryDeliver(in ConditionSource.Snapshot state, long delivered)
     {

@@ -3,12 +3,12 @@ using Mosaik.Waiting;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// The writable source of <see cref="Condition"/>s: a Boolean with a count of its transitions. The owner sets it, and any number of
-/// conditions observe it, each tracking which transitions it has delivered.
+/// The state behind a <see cref="Condition"/>: a Boolean value and the number of times it has changed. The owner sets the value, and any
+/// number of conditions observe it. Each condition tracks which changes (transitions) it has already reported to its waiters.
 /// </summary>
 /// <remarks>
-/// Transitions alternate, so the count is a complete history. Conditions do not register with the source, so they need no cleanup. This
-/// class is thread-safe, and posts continuations to the given scheduler.
+/// The value alternates between true and false, so the current value and the count describe its whole history. Conditions do not register
+/// with the source, so they need no cleanup. This class is thread-safe.
 /// </remarks>
 internal sealed class ConditionSource
 {
@@ -20,7 +20,7 @@ internal sealed class ConditionSource
     private bool _met;
 
     /// <param name="met">The initial value.</param>
-    /// <param name="scheduler">Where the continuations of waits run.</param>
+    /// <param name="scheduler">The scheduler that runs the waiters' continuations.</param>
     public ConditionSource(bool met = false, TaskScheduler? scheduler = null)
     {
         _met = met;
@@ -57,8 +57,8 @@ internal sealed class ConditionSource
     }
 
     /// <summary>
-    /// Closes the source: pending and future waits fail with <paramref name="error"/> unless they have an undelivered transition. The value
-    /// is frozen, so set any final value first.
+    /// Closes the source. Pending and future waits fail with <paramref name="error"/>, unless an earlier transition still satisfies them.
+    /// The value cannot change afterward, so set the final value first.
     /// </summary>
     public void Fail(Exception error) => Fail(() => error);
 
@@ -93,7 +93,9 @@ internal sealed class ConditionSource
     /// <param name="Changed">Completes at the next change. Null if the source is closed.</param>
     internal readonly record struct Snapshot(bool Met, long Transitions, Func<Exception>? Error, Completion? Changed)
     {
-        /// <summary>Returns how often the value has changed to <paramref name="wanted"/>, which is every other transition.</summary>
+        /// <summary>
+        /// Returns how many times the value has changed to <paramref name="wanted"/>. Every second transition is such a change.
+        /// </summary>
         public long TransitionsTo(bool wanted) => Met == wanted ? (Transitions + 1) / 2 : Transitions / 2;
     }
 }

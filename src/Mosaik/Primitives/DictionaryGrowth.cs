@@ -1,7 +1,8 @@
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Grows per-peer dictionaries and sets in small steps to save memory. Each node has several, and a process may run many nodes.
+/// Grows dictionaries and sets in small increments to save memory. Each node has several collections with one item per peer, and a process
+/// may run many nodes.
 /// </summary>
 internal static class DictionaryGrowth
 {

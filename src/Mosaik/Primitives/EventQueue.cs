@@ -38,7 +38,10 @@ internal class EventQueue<T>(int capacity, TaskScheduler scheduler)
         _signal.Set();
     }
 
-    /// <summary>Takes the next event. If events were dropped, it first returns the event that <paramref name="lagged"/> creates for their count.</summary>
+    /// <summary>
+    /// Dequeues the next event. If events were dropped since the last read, instead returns a notification that <paramref name="lagged"/>
+    /// creates from the number of dropped events.
+    /// </summary>
     public bool TryRead(Func<long, T> lagged, [MaybeNullWhen(false)] out T item)
     {
         lock (_lock)
@@ -50,7 +53,10 @@ internal class EventQueue<T>(int capacity, TaskScheduler scheduler)
         }
     }
 
-    /// <summary>Waits for the next event, and returns it with the number of events that were dropped before it. Returns null at the end.</summary>
+    /// <summary>
+    /// Waits for the next event, and returns it with the number of events that were dropped before it. Returns null once the queue has
+    /// ended and is empty.
+    /// </summary>
     public async ValueTask<(T Item, long Missed)?> NextAsync(CancellationToken cancellationToken)
     {
         if (!await WaitToReadAsync(cancellationToken).ConfigureAwait(false))

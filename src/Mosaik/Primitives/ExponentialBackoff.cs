@@ -64,9 +64,9 @@ public sealed class ExponentialBackoff : IBackoff
     } = TimeSpan.FromSeconds(60);
 
     /// <summary>
-    /// The elapsed time after which <see cref="NextDelay"/> returns null, or <see cref="Timeout.InfiniteTimeSpan"/> for
-    /// no limit. The default is 300 seconds. A stream consumer keeps retrying after this time, with delays that grow
-    /// from 5 to 60 seconds.
+    /// The elapsed time after which <see cref="NextDelay"/> returns null, or <see cref="Timeout.InfiniteTimeSpan"/> for no limit. The
+    /// default is 300 seconds. Stream consumers do not give up at that point. They continue to retry with their own delays of 5 to 60
+    /// seconds.
     /// </summary>
     public TimeSpan MaxElapsed { get; init; } = TimeSpan.FromSeconds(300);
 
@@ -80,7 +80,7 @@ public sealed class ExponentialBackoff : IBackoff
             _current = Initial < Cap ? Initial : Cap;
         }
         var delay = _current * (1 - Jitter + (2 * Jitter * random.NextDouble()));
-        // Compared before multiplying, so that a large factor cannot overflow.
+        // Check the cap before multiplying, so that a large multiplier cannot cause an overflow.
         _current = _current < Cap / Multiplier ? _current * Multiplier : Cap;
         var elapsed = now - _start.Value;
         return MaxElapsed != Timeout.InfiniteTimeSpan && (elapsed > MaxElapsed || delay > MaxElapsed - elapsed) ? null : delay;

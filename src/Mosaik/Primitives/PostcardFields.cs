@@ -3,8 +3,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Reads the fields of a hand-written message without a check after each one. A read that fails returns a default value, and the reader
-/// keeps the error. The caller must check <see cref="IsValid"/> before it uses the message.
+/// Extension methods that let a hand-written parser read postcard fields without checking for an error after each field. A failed read
+/// returns a default value and records the error in the reader. The caller must check <see cref="IsValid"/> before using the parsed values.
 /// </summary>
 internal static class PostcardFields
 {
@@ -31,7 +31,10 @@ internal static class PostcardFields
     public static ReadOnlySpan<byte> ReadBytes(this scoped ref PostcardReader reader, int maxLength = int.MaxValue) =>
         reader.TryReadBytes(maxLength, out var bytes) ? bytes : default;
 
-    /// <summary>Reads bytes without copying them, as a slice of the message that the reader was created for.</summary>
+    /// <summary>
+    /// Reads length-prefixed bytes as a slice of <paramref name="message"/>, without copying. The reader must have been created over
+    /// <paramref name="message"/>.
+    /// </summary>
     public static ReadOnlyMemory<byte> ReadSlice(this ref PostcardReader reader, ReadOnlyMemory<byte> message) =>
         reader.TryReadBytes(out var bytes) ? message.Slice(reader.Position - bytes.Length, bytes.Length) : default;
 
@@ -44,7 +47,10 @@ internal static class PostcardFields
     public static PeerId ReadPeerUnchecked(this ref PostcardReader reader) =>
         reader.TryReadRaw(PeerId.Length, out var raw) ? PeerId.FromRawUnchecked(raw) : default;
 
-    /// <summary>Reads the length of a list. It must not exceed a limit, or the number of items that the remaining input can hold.</summary>
+    /// <summary>
+    /// Reads a list's item count. Fails if the count exceeds <paramref name="maxCount"/> or the number of items that fit in the remaining
+    /// input.
+    /// </summary>
     public static int ReadCount(this ref PostcardReader reader, int maxCount, int minItemBytes = 1) =>
         reader.TryReadCount(minItemBytes, out var count) && reader.Require(count <= maxCount) ? count : 0;
 

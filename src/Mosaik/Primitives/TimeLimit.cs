@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Adds a timeout, measured on the node's clock, to the wait for a condition.</summary>
+/// <summary>Adds a timeout to an asynchronous wait for a condition.</summary>
 internal static class TimeLimit
 {
     /// <summary>Runs a wait, and cancels it when the timeout elapses.</summary>

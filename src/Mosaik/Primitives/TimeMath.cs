@@ -1,6 +1,6 @@
 namespace Mosaik.Primitives;
 
-/// <summary>The functions of <see cref="Math"/> that <see cref="TimeSpan"/> lacks.</summary>
+/// <summary>Min and Max functions for <see cref="TimeSpan"/>, which <see cref="Math"/> does not provide.</summary>
 internal static class TimeMath
 {
     public static TimeSpan Min(TimeSpan x, TimeSpan y) => x < y ? x : y;

@@ -7,12 +7,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Passes discovery's requests to gossip on a separate loop, so that a full gossip queue never blocks discovery. Pending requests are
-/// coalesced: announcing the latest local entry, forwarding other entries, joining peers, and finally announcing the departure.
+/// Queues discovery's requests to the gossip layer and sends them from a separate loop, so that a full gossip queue never blocks discovery.
+/// The requests announce the local peer entry, forward other peers' entries, join peers, or announce this node's departure. Pending
+/// requests are coalesced.
 /// </summary>
 internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
 {
-    /// <summary>The limit for each pending collection. Later join rounds and keep-alives make up for dropped items.</summary>
+    /// <summary>
+    /// The maximum number of pending requests of each kind. Excess requests are dropped, which is safe because joins and announcements are
+    /// repeated periodically.
+    /// </summary>
     private const int MaxPending = 1_024;
 
     private readonly Lock _lock = new();
@@ -57,7 +61,10 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         Enqueue(peers, _withdrawn);
     }
 
-    /// <summary>Broadcasts the departure as the final message. Completes when gossip has queued it or failed to.</summary>
+    /// <summary>
+    /// Broadcasts this node's leave notification as the final message. Completes when the gossip layer has accepted or rejected the
+    /// message.
+    /// </summary>
     public async ValueTask AnnounceDepartureAsync(Departure departure, CancellationToken cancellationToken)
     {
         var pending = new PendingDeparture(departure, driver.Scheduler);
@@ -161,7 +168,7 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
         }
     }
 
-    /// <summary>A batch of requests, in execution order. A departure supersedes all the others.</summary>
+    /// <summary>A batch of requests, listed in execution order. If a departure is pending, the other requests are skipped.</summary>
     private sealed record Work(
         PeerId[] Withdrawn, PeerId[] Joins, bool Announce, SignedPeerEntry[] Forwarded, PendingDeparture? PendingDeparture);
 

@@ -10,9 +10,9 @@ namespace Mosaik.Discovery.Driver;
 
 /// <summary>Connects discovery to the network's gossip topic: maintains the subscription, and receives and sends announcements.</summary>
 /// <remarks>
-/// A single loop reads announcements and prechecks them without their signatures. Those that pass are verified in batches, outside the
-/// discovery loop and within the signature budget, and then offered to the catalog. Memory is bounded: if the reader lags, events are
-/// dropped and one catalog sync recovers them.
+/// A single loop reads announcements and first applies the cheap checks that need no signature verification. The remaining announcements
+/// are verified in batches, subject to a rate limit, and then submitted to the catalog. Verification does not block the main discovery
+/// loop. If the reader falls behind, gossip drops events to bound memory, and a catalog sync with a neighbor recovers the missed entries.
 /// </remarks>
 internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsyncDisposable
 {
@@ -46,19 +46,21 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         _loop = driver.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>Broadcasts the version of the local entry that is current at send time.</summary>
+    /// <summary>Queues a broadcast of the local peer entry. The latest version at the time of sending is used.</summary>
     public void Announce() => _outbox.Announce();
 
     /// <summary>Rebroadcasts other peers' entries, byte for byte as those peers announced them.</summary>
     public void Forward(IEnumerable<SignedPeerEntry> entries) => _outbox.Forward(entries);
 
-    /// <summary>Asks gossip to join peers.</summary>
+    /// <summary>Asks gossip to connect to the given peers as neighbors.</summary>
     public void Join(IEnumerable<PeerId> peers) => _outbox.Join(peers);
 
-    /// <summary>Cancels the joins of peers that gossip has not reached yet.</summary>
+    /// <summary>Cancels the pending <see cref="Join"/> requests for the given peers.</summary>
     public void Withdraw(IReadOnlyCollection<PeerId> peers) => _outbox.Withdraw(peers);
 
-    /// <summary>Broadcasts the departure, and gives it time to spread.</summary>
+    /// <summary>
+    /// Broadcasts this node's leave notification, then waits for <paramref name="window"/> so that the notification can propagate.
+    /// </summary>
     public async ValueTask AnnounceDepartureAsync(Departure departure, TimeSpan window, CancellationToken cancellationToken)
     {
         await _outbox.AnnounceDepartureAsync(departure, cancellationToken).ConfigureAwait(false);
@@ -113,7 +115,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
         IGossipTopic topic;
         try
         {
-            // No bootstrap peers are passed. The core decides which peers to join, because it knows more than the configured ones.
+            // Subscribe without bootstrap peers. DiscoveryCore chooses the peers to join, from both configured and discovered peers.
             topic = await gossip.SubscribeAsync(TopicId.Of(driver.Node.NetworkId), [], _stop.Token).ConfigureAwait(false);
         }
         catch (MosaikException) when (!_stop.IsCancellationRequested)
@@ -187,7 +189,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
     private void HandleEntry(in ParsedPeerEntry entry, PeerId sender, CatalogState state)
     {
         var refused = Announcement.Precheck(entry, state, driver.Local.IsOwn, driver.WallMs);
-        // An entry received directly from its owner is fresh, so a timestamp out of range indicates clock skew.
+        // An entry that arrives directly from its author was signed recently, so an out-of-range timestamp indicates clock skew.
         if (sender == entry.Id && refused is UpsertResult.FromFuture or UpsertResult.Outdated)
             driver.Clocks.CheckInBackground(sender);
         if (refused is null && !driver.Verification.TryAcquire(sender))
@@ -244,7 +246,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
             await driver.OfferAsync(verified, EntrySource.Gossip, _stop.Token).ConfigureAwait(false);
     }
 
-    /// <summary>The message is dropped; the connection to the neighbor stays open.</summary>
+    /// <summary>Logs an invalid announcement, with rate limiting. The connection to the neighbor that delivered it stays open.</summary>
     private void OnInvalid(PeerId sender, string problem)
     {
         if (_invalidLogLimiter.TryPass(sender, driver.Now.Monotonic, out var suppressed))

@@ -5,20 +5,26 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Keeps the catalog of an observer current (docs/protocol/discovery.md#observers). An observer takes no part in gossip, so it reads the
-/// catalogs of the nodes in turn. Thread-safe.
+/// Keeps the peer catalog up to date on an observer: a read-only node that does not participate in gossip
+/// (docs/protocol/discovery.md#observers). The poller downloads the catalogs of the known peers in round-robin order. Thread-safe.
 /// </summary>
 internal sealed class CatalogPoller(DiscoveryDriver driver)
 {
-    /// <summary>The limit for concurrent syncs, and separately for pings. Each can last seconds if the node does not respond.</summary>
+    /// <summary>
+    /// The maximum number of concurrent syncs, and also of concurrent pings. Either operation can take seconds if the peer does not
+    /// respond.
+    /// </summary>
     private const int MaxRunning = 32;
 
     private static readonly TimeSpan ShortestPause = TimeSpan.FromSeconds(1);
 
-    /// <summary>A large catalog is read less often, which bounds the traffic at 200 entries per second.</summary>
+    /// <summary>The poll interval grows by this much per catalog entry, which limits the traffic to 200 entries per second.</summary>
     private static readonly TimeSpan PausePerEntry = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>Several nodes must be read within <see cref="DiscoveryOptions.PurgeAfter"/>, or the entries expire.</summary>
+    /// <summary>
+    /// The maximum poll interval. It allows several polls within <see cref="DiscoveryOptions.PurgeAfter"/>, so that entries are refreshed
+    /// before they expire.
+    /// </summary>
     private readonly TimeSpan _longestPause = driver.Options.PurgeAfter / 10;
 
     private readonly Lock _lock = new();
@@ -26,7 +32,7 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
     private readonly HashSet<PeerId> _syncing = [], _pinging = [];
     private PeerId _last;
 
-    /// <summary>The catalogs as they were last read.</summary>
+    /// <summary>The most recently downloaded catalog of each peer.</summary>
     public IReadOnlyList<RemoteCatalog> Catalogs
     {
         get
@@ -52,11 +58,11 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
         }
         catch (OperationCanceledException)
         {
-            // The node stops.
+            // The node is shutting down.
         }
     }
 
-    /// <summary>A sync has delivered the catalog of a peer.</summary>
+    /// <summary>Records a peer's downloaded catalog, and pings the nodes that the catalog no longer lists.</summary>
     public void OnRead(PeerId owner, IReadOnlySet<PeerId> listed)
     {
         List<SignedPeerEntry> missing;
@@ -97,7 +103,7 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
         }
         catch (Exception e) when (e is MosaikException or OperationCanceledException)
         {
-            // The driver has logged it, and the peer gets another turn.
+            // DiscoveryDriver has already logged the failure. The peer is polled again in the next round.
         }
         finally
         {
@@ -106,7 +112,10 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
         }
     }
 
-    /// <summary>A node that a catalog no longer lists has left, unless it still answers: the catalog's owner may have been restarted or isolated.</summary>
+    /// <summary>
+    /// Pings a node that has disappeared from a peer's catalog, and removes the node if it has left. The disappearance alone is not proof,
+    /// because the peer that owns the catalog may have been restarted or isolated.
+    /// </summary>
     private async Task RemoveIfGoneAsync(SignedPeerEntry entry)
     {
         try
@@ -125,7 +134,10 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
         }
     }
 
-    /// <summary>Whether a catalog that was read during the ping still lists the node, as catalogs do after a crash.</summary>
+    /// <summary>
+    /// Whether any other catalog downloaded during the ping still lists <paramref name="peer"/>. A node that crashed stays listed, unlike a
+    /// node that left gracefully.
+    /// </summary>
     private bool IsListedByAnother(PeerId peer)
     {
         lock (_lock)

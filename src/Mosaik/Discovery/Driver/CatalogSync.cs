@@ -9,13 +9,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>Exchanges full catalog snapshots with one peer over one link.</summary>
+/// <summary>Implements the catalog sync protocol, in which two nodes exchange snapshots of all the peer entries that they know.</summary>
 /// <remarks>
-/// <para>Initiator: connect → send snapshot → receive snapshot → check the network → merge → close with code 200. Responder: receive
-/// snapshot → check the network (close with code 101 on mismatch) → capture the local snapshot → merge → send → wait for the close. The
-/// responder merges before it sends, so both catalogs are merged when the initiator is done.</para> <para>Limits: 64 MiB per frame, 10 s
-/// without progress, 60 s in total. Entries are accepted or rejected individually. Only a list that cannot be parsed invalidates the
-/// snapshot, and closes the link with code 400.</para>
+/// <para>The initiator connects, sends its snapshot and receives the responder's snapshot. It then checks the network id, merges the
+/// entries and closes the link with code 200.</para>
+/// <para>The responder receives the snapshot and checks the network id, closing with code 101 on a mismatch. It captures its own snapshot,
+/// merges the received entries, sends the snapshot and waits for the close. Because the responder merges before it sends, both catalogs are
+/// up to date when the initiator finishes.</para>
+/// <para>A sync is limited to 64 MiB per frame, 10 s without progress, and 60 s in total. Entries are accepted or rejected individually. If
+/// the entry list cannot be parsed, the whole snapshot is rejected and the link is closed with code 400.</para>
 /// </remarks>
 internal static class CatalogSync
 {
@@ -23,9 +25,9 @@ internal static class CatalogSync
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Syncs with a peer; all addresses come from the address book.</summary>
+    /// <summary>Runs the initiator's side of a sync. The peer's addresses are taken from the address book.</summary>
     /// <exception cref="DiscoveryException">
-    /// The sync failed. With <see cref="DiscoveryError.ClocksDiffer"/>, both catalogs were still merged.
+    /// The sync failed. If the error is <see cref="DiscoveryError.ClocksDiffer"/>, both catalogs were merged anyway.
     /// </exception>
     public static async ValueTask InitiateAsync(DiscoveryDriver driver, SyncStart start, CancellationToken cancellationToken)
     {
@@ -40,7 +42,7 @@ internal static class CatalogSync
                 return;
             }
 
-            // An observer sends only its own entry, because its catalog would introduce other nodes to the peer.
+            // An observer (a read-only node) sends only its own entry. Sending its whole catalog could change which nodes the peer knows.
             var offer = driver.Options.IsObserver ? CatalogSnapshot.Of([driver.Local.SignAsObserver()]) : Snapshot(driver, driver.Catalog, start.Peer);
             await link.SendAsync(offer, CatalogSnapshot.Codec.Instance, deadline).ConfigureAwait(false);
             deadline.StartStep();
@@ -72,13 +74,13 @@ internal static class CatalogSync
         }
     }
 
-    /// <summary>Answers a peer that syncs with us.</summary>
+    /// <summary>Runs the responder's side of a sync.</summary>
     public static async ValueTask ServeAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
     {
         var completed = false;
         try
         {
-            // A sync from an observer does not count as contact with a peer.
+            // A sync started by an observer is not reported as completed, because an observer is not a member of the network.
             completed = await AnswerAsync(driver, link, termination).ConfigureAwait(false) is { } scan
                 && await WaitForCloseAsync(driver, link, termination).ConfigureAwait(false) && !scan.IsFromObserver;
         }
@@ -90,7 +92,7 @@ internal static class CatalogSync
             driver.SampleRtt(link.RemoteId, rtt);
     }
 
-    /// <summary>Merges the peer's snapshot and sends ours; returns null when the peer belongs to another network.</summary>
+    /// <summary>Merges the peer's snapshot and sends the local snapshot. Returns null if the peer belongs to another network.</summary>
     private static async ValueTask<SnapshotScan?> AnswerAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
     {
         var peer = link.RemoteId;
@@ -102,7 +104,7 @@ internal static class CatalogSync
             await link.CloseAsync(CloseCode.DifferentNetwork).ConfigureAwait(false);
             return null;
         }
-        // Capture the snapshot before merging. A peer that did not include its own entry receives only ours.
+        // Capture the snapshot before merging. If the peer omitted its own entry, send it only this node's entry instead of the catalog.
         var catalog = driver.Catalog;
         var snapshot = scan.SenderNetwork is null
             ? CatalogSnapshot.Of([OwnEntry(driver, catalog)])
@@ -117,9 +119,7 @@ internal static class CatalogSync
         return scan;
     }
 
-    /// <summary>
-    /// Waits until the peer, which received the last message, closes; false when it did not within 5 s.
-    /// </summary>
+    /// <summary>Waits for the peer to close the link after the last message. Returns false if the peer does not close it within 5 s.</summary>
     public static async ValueTask<bool> WaitForCloseAsync(DiscoveryDriver driver, Link link, CancellationToken termination)
     {
         using var deadline = new Deadline(
@@ -139,8 +139,9 @@ internal static class CatalogSync
         new(driver.TimeProvider, TotalTimeout, "The catalog sync", peer, StallTimeout, cancellationToken);
 
     /// <summary>
-    /// Builds the snapshot to send. Future-dated entries are omitted, because passing them on would keep them alive after their nodes stop.
-    /// The receiver's own entry is always included: if it is from an earlier run, the receiver must see it to publish a newer version.
+    /// Builds the snapshot to send. Entries that arrived with a timestamp in the future are omitted, because forwarding them would keep
+    /// them from expiring after their nodes stop. The recipient's own entry is always included. That entry may date from before the
+    /// recipient restarted, in which case the recipient needs its version in order to publish a higher one.
     /// </summary>
     private static CatalogSnapshot Snapshot(DiscoveryDriver driver, Catalog catalog, PeerId to)
     {

@@ -75,7 +75,7 @@ internal sealed class CatalogWatch
             if (TryTake(toCatalog, out var update, out var ended))
                 return update;
             if (ended)
-                return _failure is null ? null : throw new NetworkClosedException(_failure); // no lock needed: set once, with _ended
+                return _failure is null ? null : throw new NetworkClosedException(_failure); // no lock needed: _failure is written once, together with _ended
             await _signal.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
@@ -95,7 +95,7 @@ internal sealed class CatalogWatch
             _changes.Clear();
             _localChanged = false;
         }
-        update = new CatalogUpdate(toCatalog(state), added, updated, removed); // may sign the local entry, so outside the lock
+        update = new CatalogUpdate(toCatalog(state), added, updated, removed); // outside the lock, because this may sign the local entry
         return true;
     }
 
@@ -114,7 +114,7 @@ internal sealed class CatalogWatch
         switch (before, change.Kind)
         {
             case (PeerChangeKind.Added, PeerChangeKind.Removed):
-                _changes.Remove(change.Id); // the watcher never saw it
+                _changes.Remove(change.Id); // the watcher was never notified of the addition
                 break;
             case (PeerChangeKind.Removed, PeerChangeKind.Added):
                 _changes[change.Id] = PeerChangeKind.Updated;

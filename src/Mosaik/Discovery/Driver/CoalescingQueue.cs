@@ -3,7 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>A queue with at most one item per peer. A later item is merged into the earlier one, which keeps its position.</summary>
+/// <summary>
+/// A FIFO queue with at most one item per peer. If the peer already has a queued item, the new item is merged into it in place.
+/// </summary>
 internal sealed class CoalescingQueue<T>(Func<T, T, T> merge)
 {
     private readonly Lock _lock = new();

@@ -82,18 +82,21 @@ internal abstract class DhtSearch : ISubsystem
     }
 
     /// <summary>
-    /// Returns a sequence number greater than <paramref name="old"/> and at least the Unix time in microseconds, or null if none is
-    /// greater.
+    /// Returns the sequence number for a new version of a DHT item. The result is greater than <paramref name="old"/> and at least the
+    /// current Unix time in microseconds. Returns null if <paramref name="old"/> is already the maximum value.
     /// </summary>
     protected long? NextSequence(long? old)
     {
         if (old == long.MaxValue)
-            return null; // DHT nodes expire the item after a few hours
+            return null; // the item cannot be replaced until it expires from the DHT, after a few hours
         var now = (Options.TimeProvider.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
         return _lastSequence = Math.Max(Math.Max(now, _lastSequence + 1), (old ?? 0) + 1);
     }
 
-    /// <summary>Reports a peer to the address book and to discovery. Returns true if the peer is new or its address changed.</summary>
+    /// <summary>
+    /// Stores the address of a peer found in the DHT, and asks discovery to contact the peer. Returns true if the peer is new or its
+    /// address changed.
+    /// </summary>
     protected bool Contact(EndpointAddress address)
     {
         if (address.Id == Node.Id)

@@ -5,16 +5,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-// Gossip events, the size of announcements, and graceful shutdown.
+// This part of the driver handles gossip events, the size limit of announcements, and graceful shutdown.
 internal sealed partial class DiscoveryDriver
 {
     private bool _oversized;
-    private int _warnedLength; // the entry size in the last warning; 0 while the entry is small enough
+    private int _warnedLength; // the entry size reported in the last warning, or 0 if the entry is well below the limit
 
     /// <summary>The current gossip neighbors.</summary>
     public IReadOnlyCollection<PeerId> Neighbors => _announcer?.Neighbors ?? [];
 
-    /// <summary>Null if the node runs without gossip.</summary>
+    /// <summary>The gossip layer, or null if the node runs without gossip.</summary>
     internal IGossip? Gossip => _gossip;
 
     /// <summary>Announces the node's departure if it has neighbors, then leaves gossip.</summary>
@@ -26,7 +26,8 @@ internal sealed partial class DiscoveryDriver
         if (neighborCount > 0)
         {
             DiscoveryLog.Leaving(Logger, neighborCount);
-            // The departure gets a newer version than everything signed before, including ping responses.
+            // The leave notification gets a higher version than any peer entry that this node has signed, including entries in ping
+            // responses.
             var departure = Local.SignDeparture(TimeProvider.GetUtcNow());
             await _announcer.AnnounceDepartureAsync(departure, _options.GracefulDepartureWindow, cancellationToken).ConfigureAwait(false);
         }
@@ -37,7 +38,7 @@ internal sealed partial class DiscoveryDriver
     /// <summary>Called when the network's gossip topic has been subscribed.</summary>
     public ValueTask OnSubscribedAsync() => PostAsync(now =>
     {
-        ReportPublishedEntry(contentChanged: true, now); // the topic's actual size limit is known only now
+        ReportPublishedEntry(contentChanged: true, now); // recheck the entry size, now that the topic's size limit is known
         _core.OnSubscribed(now);
     });
 
@@ -56,7 +57,10 @@ internal sealed partial class DiscoveryDriver
         Post(new DiscoveryInput.Command(_core.OnAddressChanged));
     }
 
-    /// <summary>Passes the published entry's version to the core, and warns if the entry is near or over the gossip size limit.</summary>
+    /// <summary>
+    /// Notifies <c>DiscoveryCore</c> that a new version of the local peer entry was published. Logs a warning when the entry
+    /// approaches the gossip size limit, when it exceeds the limit, and whenever its size doubles after that.
+    /// </summary>
     private void ReportPublishedEntry(bool contentChanged, DiscoveryTime now)
     {
         if (_announcer is null)
@@ -66,7 +70,7 @@ internal sealed partial class DiscoveryDriver
         if (length < limit - Announcement.WarnMargin)
             _warnedLength = 0;
         else if (contentChanged && (length >= 2 * _warnedLength || (oversized && _warnedLength <= limit)))
-            Warn(length, limit); // near the limit, beyond it, and once per doubling
+            Warn(length, limit);
         if (oversized != _oversized)
             _metrics.SetOversized(oversized);
         _oversized = oversized;

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-// Applies the core's effects and publishes the local entry.
+// This part of the driver performs the actions (effects) that DiscoveryCore requests, and publishes this node's peer entry.
 internal sealed partial class DiscoveryDriver
 {
     private void ApplyEffects(DiscoveryTime now)
@@ -82,7 +82,7 @@ internal sealed partial class DiscoveryDriver
             {
                 case PeerChangeKind.Added:
                     DiscoveryLog.Discovered(Logger, change.New!); // not null for Added
-                    if (change.New!.StartedAt > _published.Entry.StartedAt) // a peer that started before this node has not just joined
+                    if (change.New!.StartedAt > _published.Entry.StartedAt) // only peers that started after this node count as joining
                         Node.RecordEvent(new NodeEvent(NodeEventKind.Joined, change.Id));
                     break;
                 case PeerChangeKind.Updated:
@@ -97,7 +97,8 @@ internal sealed partial class DiscoveryDriver
     }
 
     /// <summary>
-    /// Copies addresses that were dropped from an entry into the address book, which otherwise reads them only from the catalog.
+    /// Saves the addresses that are no longer in a peer's catalog entry to the address book. The address book reads current addresses
+    /// directly from the catalog, so it would otherwise lose these addresses immediately.
     /// </summary>
     private void KeepFormerAddresses(IReadOnlyList<PeerChange> changes)
     {
@@ -126,7 +127,7 @@ internal sealed partial class DiscoveryDriver
             _mailbox.TryPost(DiscoveryInput.Wake); // if the mailbox is full, the loop is already awake
     }
 
-    /// <summary>Coalesces changes of the local entry within 5 ms into one signed version.</summary>
+    /// <summary>Signs the local entry 5 ms after its first unsigned change, so that a burst of changes produces one new version.</summary>
     private void FlushLocalChangesIfDue(DiscoveryTime now)
     {
         if (_windowEnd is null && Interlocked.Exchange(ref _localChanged, 0) != 0)
@@ -134,12 +135,12 @@ internal sealed partial class DiscoveryDriver
         if (_windowEnd is not { } end || now.Monotonic < end)
             return;
         _windowEnd = null;
-        // This signature also covers changes made during the window, so they need no new window.
+        // Clear the flag again, because the new signature also covers the changes that were made during the 5 ms window.
         Interlocked.Exchange(ref _localChanged, 0);
         SignInBackground(() => Local.Sign(WallMs));
     }
 
-    /// <summary>Signs in a background task and posts the result to the loop.</summary>
+    /// <summary>Signs the local entry in a background task, then publishes the result on the discovery loop.</summary>
     private void SignInBackground(Func<SignedPeerEntry> sign) => _tasks.Start(async () =>
     {
         var signed = sign();

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-// Detects duplicates: other processes that use this node's identity key.
+// This part of the driver detects duplicate nodes: other processes that use this node's identity key.
 internal sealed partial class DiscoveryDriver
 {
     public DuplicateDetector Duplicates { get; }
@@ -37,7 +37,7 @@ internal sealed partial class DiscoveryDriver
         if (result.Decision.Report || result.Decision.IsResolved)
             Node.RecordEvent(new NodeEvent(result.Decision.IsResolved ? NodeEventKind.IdentityFree : NodeEventKind.IdentityShared) { Text = result.DuplicateNode?.Address ?? result.ProbedAt });
 
-        // The duplicate's departure invalidates all versions that this process signed earlier, so sign a new one.
+        // When the duplicate leaves, its leave notification makes peers reject this node's earlier peer entries. Sign a newer version.
         if (result.Decision is { IsResolved: true, Supersede: null })
             SignInBackground(() => Local.Restamp(WallMs));
         if (result.Decision.Supersede is not { } found)

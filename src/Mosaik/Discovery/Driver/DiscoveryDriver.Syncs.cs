@@ -8,19 +8,21 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-// Runs catalog syncs and RTT probes. Concurrent callers can share a sync.
+// This part of the driver runs catalog syncs and round-trip time probes. Concurrent requests to sync with the same peer can share a sync.
 internal sealed partial class DiscoveryDriver
 {
-    /// <summary>A caller that joins a sync within this time of its start also shares its failure, instead of retrying.</summary>
+    /// <summary>
+    /// If a shared sync fails, callers that joined it within this time of its start receive the error. Callers that joined later retry.
+    /// </summary>
     private static readonly TimeSpan SharedFailureWindow = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<long, SyncRun> _runs = [];
     private readonly Dictionary<PeerId, List<SyncWaiter>> _waiting = [];
 
-    // User-specified peers with no finished sync yet. Their first failure logs a warning, so that a wrong address or id is noticed.
+    // The user-specified peers whose first sync has not finished. If that sync fails, a warning is logged to reveal a wrong address or id.
     private readonly HashSet<PeerId> _untried = [];
 
-    /// <summary>Syncs with a peer; see <see cref="SyncTable"/> for when callers share one.</summary>
+    /// <summary>Exchanges catalogs with a peer. <see cref="SyncTable"/> decides whether the call can share a running sync.</summary>
     public async ValueTask SyncWithAsync(EndpointAddress address, CancellationToken cancellationToken)
     {
         if (address.Id == Node.Id)
@@ -40,7 +42,9 @@ internal sealed partial class DiscoveryDriver
         }
     }
 
-    /// <summary>Records the peers' addresses and schedules syncs and joins with them. Completes when those are queued.</summary>
+    /// <summary>
+    /// Stores the peers' addresses, and schedules a catalog sync and a gossip join with each peer. Does not wait for the connections.
+    /// </summary>
     public async ValueTask DialAsync(IReadOnlyList<EndpointAddress> peers, CancellationToken cancellationToken)
     {
         Contacts.Expect(peers.Select(static p => p.Id).Where(id => id != Node.Id));
@@ -63,13 +67,14 @@ internal sealed partial class DiscoveryDriver
     public ValueTask DialAgainAsync(PeerId peer) => PostAsync(now => _core.Dial([peer], now));
 
     /// <summary>
-    /// Called just before a sync sends its snapshot, after which no caller can join it. Returns false if the sync is to be deferred.
+    /// Called just before a sync sends the local catalog snapshot. From then on, new callers cannot share the sync. Returns false if the
+    /// sync should be abandoned for now and retried later.
     /// </summary>
     public ValueTask<bool> OnSnapshotSentAsync(long syncId, CancellationToken cancellationToken) => InvokeAsync(
         _ =>
         {
             _core.OnSnapshotSent(syncId);
-            var run = _runs[syncId]; // present while the sync runs
+            var run = _runs[syncId]; // the entry exists until the sync finishes
             run.IsDeferred = run.Waiters.Count == 0 && _core.IsDeferred(syncId);
             return !run.IsDeferred;
         },
@@ -91,7 +96,9 @@ internal sealed partial class DiscoveryDriver
         Contacts.OnCatalogReceived(peer);
     }
 
-    /// <summary>A sync has failed. That is a fault if the peer is configured by its id, and no more specific cause is known.</summary>
+    /// <summary>
+    /// Reports a NoAnswer fault after a failed sync, if the peer is a configured bootstrap peer and has no more specific fault.
+    /// </summary>
     private void ReportUnanswered(PeerId peer)
     {
         if (_options.BootstrapPeers.FirstOrDefault(p => p.Id == peer) is not { } configured || Node.Faults.Current.Any(f => f.Peer == peer && f.Kind != ContactFaultKind.NoAnswer))
@@ -116,7 +123,9 @@ internal sealed partial class DiscoveryDriver
         return true;
     }
 
-    /// <summary>Removes a canceled caller, and cancels the sync if nothing else needs it.</summary>
+    /// <summary>
+    /// Removes a caller that has canceled its wait. Cancels the sync too, unless it has other callers or is a background sync.
+    /// </summary>
     private void RemoveWaiter(PeerId peer, SyncWaiter waiter)
     {
         if (_waiting.TryGetValue(peer, out var waiters) && waiters.Remove(waiter) && waiters.Count == 0)
@@ -192,8 +201,8 @@ internal sealed partial class DiscoveryDriver
         if (outcome == SyncOutcome.Failed && error is not NetworkClosedException)
             RequeueWaiters(start.Peer, run);
         run.Complete(error);
-        run.Cancellation.Dispose(); // not earlier: until now, a canceled caller could still cancel it
-        // A slot is free. The first waiter starts a sync and the others join it.
+        run.Cancellation.Dispose(); // disposed only now, because RemoveWaiter can use it until the waiters are completed
+        // Serve the callers that were waiting for this sync to finish. The first caller starts a new sync, and the others share it.
         if (!_waiting.Remove(start.Peer, out var waiters))
             return;
         ApplyEffects(now); // first start any follow-up sync, so that the waiters can join it
@@ -202,8 +211,8 @@ internal sealed partial class DiscoveryDriver
     }
 
     /// <summary>
-    /// Gives another attempt to callers that joined a failed sync started earlier. That sync may have used stale addresses, or started
-    /// before the peer was running.
+    /// After a sync fails, queues another attempt for the callers that joined it late. The failure may not apply to those callers, because
+    /// the sync may have used outdated addresses or started before the peer was running.
     /// </summary>
     private void RequeueWaiters(PeerId peer, SyncRun run)
     {
@@ -275,7 +284,10 @@ internal sealed partial class DiscoveryDriver
 
         public SyncRun? Run { get; set; }
 
-        /// <summary>Set if the caller's first sync was started in the background or by an earlier caller.</summary>
+        /// <summary>
+        /// Whether the caller gets one more attempt if the sync fails. True if the caller joined a sync that was started in the background
+        /// or well before the call.
+        /// </summary>
         public bool RetriesOnFailure { get; set; }
     }
 }

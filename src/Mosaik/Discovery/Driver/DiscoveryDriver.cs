@@ -18,11 +18,13 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Runs the <see cref="DiscoveryCore"/> on a single loop that reads a bounded mailbox, manages the timer and applies the core's effects.
+/// Runs the <see cref="DiscoveryCore"/> state machine on a single event loop. The loop feeds inputs from a bounded mailbox to the core,
+/// manages the core's timer, and performs the actions (effects) that the core requests.
 /// </summary>
 /// <remarks>
-/// Verification, signing and network I/O run in background tasks that the driver owns. Their results return through the mailbox and are
-/// rechecked against the current state. The catalog is published through one volatile reference. A failure of the loop stops the node.
+/// Signature verification, signing and network I/O run in background tasks that the driver owns. The tasks post their results to the
+/// mailbox, and the loop rechecks each result against the current state. Other threads read the peer catalog through a volatile reference
+/// to an immutable snapshot. An exception on the loop stops the node.
 /// </remarks>
 internal sealed partial class DiscoveryDriver : ISubsystem
 {
@@ -108,7 +110,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     public EntryVerification Verification { get; }
 
-    /// <summary>Tracks the peers that the node still expects a first catalog from.</summary>
+    /// <summary>Tracks whether the initial catalog syncs with the expected peers have completed.</summary>
     public InitialSyncTracker Contacts { get; }
 
     /// <summary>Tracks the reachability of the configured peers' addresses.</summary>
@@ -120,10 +122,10 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>Detects and reports clock skew.</summary>
     public PeerClocks Clocks { get; }
 
-    /// <summary>Reads the catalogs of other nodes if this node is an observer; otherwise null.</summary>
+    /// <summary>Polls other nodes' catalogs if this node is an observer (a read-only node that does not gossip). Otherwise null.</summary>
     public CatalogPoller? Poller { get; }
 
-    /// <summary>Whether the node has no gossip neighbor; for an observer, whether it knows no node.</summary>
+    /// <summary>Whether the node has no gossip neighbors. An observer counts as isolated if its catalog is empty.</summary>
     public bool IsIsolated => Poller is null ? Neighbors.Count == 0 : State.Signed.Count == 0;
 
     public TimeProvider TimeProvider => Node.Links.TimeProvider;
@@ -141,7 +143,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     /// <summary>The current snapshot of other nodes' entries. Reading it takes no lock.</summary>
     public CatalogState State => Volatile.Read(ref _state);
 
-    /// <summary>The current catalog. Reading it signs the local entry if that has changed.</summary>
+    /// <summary>The current catalog. If the local entry has unsigned changes, the getter signs the entry first.</summary>
     public Catalog Catalog => CatalogOf(State);
 
     /// <summary>Combines a state snapshot with the signed local entry.</summary>
@@ -215,7 +217,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     public void SampleRtt(PeerId peer, TimeSpan rtt) =>
         _mailbox.TryPost(new DiscoveryInput.Command(now => _core.SampleRtt(peer, rtt, now)));
 
-    /// <summary>Offers verified entries to the catalog.</summary>
+    /// <summary>Submits verified entries to the catalog, which accepts or rejects each entry.</summary>
     public ValueTask<UpsertResult[]> OfferAsync(
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, CancellationToken cancellationToken = default) =>
         InvokeAsync(now => _core.Offer(entries, source, now), cancellationToken);
@@ -229,19 +231,22 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     public ValueTask<bool> ClearUnsignedAsync(CancellationToken cancellationToken) => InvokeAsync(_core.ClearUnsigned, cancellationToken);
 
-    /// <summary>Applies a departure whose signature has been verified.</summary>
+    /// <summary>Applies a peer's leave notification. The caller must have verified the signature.</summary>
     public ValueTask<DepartureDecision> DepartAsync(Departure departure, CancellationToken cancellationToken = default) =>
         InvokeAsync(now => _core.Depart(departure, now), cancellationToken);
 
-    /// <summary>An observer has found that the process which signed an entry has left.</summary>
+    /// <summary>Removes a peer from an observer's catalog, after polling has shown that the peer left the network.</summary>
     public ValueTask OnDepartureDetectedAsync(SignedPeerEntry entry) => PostAsync(now => _core.Depart(entry.Id, entry.Version, now.WallMs, now));
 
     /// <summary>
-    /// Reports a possible peer whose address was just added to the address book. Hints repeat, so one is dropped if the mailbox is full.
+    /// Reports a candidate peer whose address was just added to the address book. The report is dropped if the mailbox is full, which is
+    /// safe because the sources repeat their reports.
     /// </summary>
     public void OnHint(PeerId peer) => _mailbox.TryPost(new DiscoveryInput.Command(now => _core.OnHint(peer, now)));
 
-    /// <summary>Counts the entries of a sync that were rejected before they reached the core, and logs the invalid ones.</summary>
+    /// <summary>
+    /// Updates the metrics for entries that a catalog sync rejected before they reached the core, and logs the invalid entries.
+    /// </summary>
     public void CountRefused(PeerId sender, IReadOnlyList<(PeerId Id, UpsertResult Result)> refused, IReadOnlyList<EntryFault> unverified)
     {
         // Before signature verification, an entry can be invalid only because of its size.
@@ -256,7 +261,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         CountRefused(refused);
     }
 
-    /// <summary>Counts announced entries that were not offered to the core.</summary>
+    /// <summary>Updates the metrics for entries that were rejected before they reached the core.</summary>
     public void CountRefused(IReadOnlyList<(PeerId Id, UpsertResult Result)> refused)
     {
         foreach ((_, var result) in refused)
@@ -281,7 +286,9 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         _ => "are not canonically encoded",
     };
 
-    /// <summary>Posts an input that must not be lost, from code that cannot wait.</summary>
+    /// <summary>
+    /// Posts an input without blocking. If the mailbox is full, a background task waits for capacity, so the input is not lost.
+    /// </summary>
     private void Post(DiscoveryInput input)
     {
         if (!_mailbox.TryPost(input))

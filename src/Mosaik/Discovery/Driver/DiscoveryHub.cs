@@ -10,7 +10,7 @@ namespace Mosaik.Discovery.Driver;
 /// </summary>
 /// <remarks>
 /// Posting and subscribing use the same lock, so a subscriber sees exactly the changes made after it subscribed. Abandoned event
-/// subscriptions are removed lazily.
+/// subscriptions are removed lazily. A "follower" here is a subscriber to specific peers or streams, and is unrelated to Raft.
 /// </remarks>
 internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
 {
@@ -42,7 +42,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         }
     }
 
-    /// <summary>Notifies followers that the published state has new smoothed round-trip times for these peers.</summary>
+    /// <summary>Notifies the followers of these peers that the peers' smoothed round-trip times have changed.</summary>
     public void PostRtts(IReadOnlyList<PeerId> peers)
     {
         lock (_lock)
@@ -101,7 +101,10 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
             _watches.Remove(watch);
     }
 
-    /// <summary>Subscribes to the producers of a stream under all of its ids. The current producers are delivered first.</summary>
+    /// <summary>
+    /// Subscribes to changes in a stream's producers. A stream can have several ids, so <paramref name="streams"/> lists all of them. The
+    /// current producers are delivered first.
+    /// </summary>
     public StreamPeers Follow(
         StreamId[] streams, PeerId self, Func<StreamId[], IEnumerable<PeerEntry>> current, Signal? signal = null)
     {
@@ -198,7 +201,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     private static DiscoveryEvent ToEvent(PeerChange change) => change.Kind switch
     {
         PeerChangeKind.Added => new DiscoveryEvent.PeerDiscovered(change.New!, change.Signed), // not null for Added
-        PeerChangeKind.Updated => new DiscoveryEvent.PeerUpdated(change.New!, change.Signed, change.ContentChanged), // or for Updated
+        PeerChangeKind.Updated => new DiscoveryEvent.PeerUpdated(change.New!, change.Signed, change.ContentChanged), // not null for Updated
         _ => new DiscoveryEvent.PeerDeparted(change.Id),
     };
 
@@ -217,11 +220,11 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     {
         if (_streams.Count == 0)
             return;
-        // Notify only the followers of streams in the peer's old or new entry, so a keep-alive costs the others nothing.
+        // Notify only the followers of the streams that the peer's old or new entry lists. Followers of other streams are not woken.
         IEnumerable<StreamId> affected = change.Old?.Streams ?? [];
         if (change.ContentChanged && change.New is not null)
             affected = affected.Union(change.New.Streams);
-        // A follower that is registered under two ids is notified only once.
+        // Distinct ensures that a follower with two stream ids is notified only once.
         foreach (var peers in affected.Where(_streams.ContainsKey).SelectMany(id => _streams[id]).Distinct())
             peers.Post(change);
     }

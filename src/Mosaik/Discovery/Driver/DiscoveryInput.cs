@@ -4,13 +4,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>A work item for the discovery loop. All access to the core goes through the loop's mailbox as such an item.</summary>
+/// <summary>A work item for the discovery event loop. Other threads access discovery state only by posting work items to the loop.</summary>
 internal abstract class DiscoveryInput
 {
     /// <summary>An empty item that makes the loop check its timers.</summary>
     public static DiscoveryInput Wake { get; } = new Command(static _ => { });
 
-    /// <summary>Runs on the loop.</summary>
+    /// <summary>Executes the work item. Called on the loop.</summary>
     public abstract void Apply(DiscoveryTime now);
 
     /// <summary>Called if the loop exits before completing this item.</summary>
@@ -38,7 +38,9 @@ internal abstract class DiscoveryInput
         public override void Abort() => Completion.TrySetException(new NetworkClosedException());
     }
 
-    /// <summary>Called after the item's effects have been applied.</summary>
+    /// <summary>
+    /// Called after <see cref="Apply"/>, once the loop has also performed the resulting actions, such as publishing the catalog.
+    /// </summary>
     public virtual void Complete()
     {
     }

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>The instruments <c>mosaik.discovery.*</c> of one network. Labels are built once.</summary>
+/// <summary>The <c>mosaik.discovery.*</c> metrics of one network. Tag lists are precomputed.</summary>
 internal sealed class DiscoveryMetrics
 {
     private readonly GuardedGauge _catalogSize;
@@ -55,7 +55,10 @@ internal sealed class DiscoveryMetrics
 
     public void SetOversized(bool isOversized) => _oversized.Record(isOversized ? 1 : 0, _network);
 
-    /// <summary>Counts the result of an upsert. Entries that are merely not newer than the stored version are not counted.</summary>
+    /// <summary>
+    /// Counts an attempt to store a peer entry in the catalog. An entry that is rejected only because the catalog already has the same or a
+    /// newer version is not counted.
+    /// </summary>
     public void OnEntry(UpsertResult result)
     {
         switch (result)

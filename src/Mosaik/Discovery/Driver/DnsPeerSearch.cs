@@ -12,20 +12,24 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Discovers peers through DNS names that resolve to all replicas (docs/protocol/discovery.md#by-a-shared-name). This class only learns the
-/// node id at each address. Discovery then dials those peers as usual.
+/// Discovers peers through DNS names that resolve to the addresses of all replicas (docs/protocol/discovery.md#by-a-shared-name). This
+/// class finds out which node id listens at each address, and then asks the discovery driver to connect to that peer.
 /// </summary>
 internal sealed partial class DnsPeerSearch(
     DiscoveryDriver discovery, IReadOnlyList<DnsEndPoint> names, Func<string, CancellationToken, Task<IPAddress[]>> lookUp) : ISubsystem
 {
-    /// <summary>The maximum number of addresses probed per name and round. One peer is enough to learn its whole catalog.</summary>
+    /// <summary>
+    /// The maximum number of addresses probed per DNS lookup. Reaching one peer is enough, because its catalog lists the other peers.
+    /// </summary>
     internal const int MaxProbes = 8;
 
     private static readonly TimeSpan InitialDelay = TimeSpan.FromSeconds(1), MaxDelayWhileIsolated = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan MaxDelay = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan IdentifyTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Finding no peer is normal at first, because one replica has to start before the others.</summary>
+    /// <summary>
+    /// How long the node must be without peers before a warning is logged. The first replica to start always finds no peers initially.
+    /// </summary>
     private static readonly TimeSpan IsolationWarningDelay = TimeSpan.FromSeconds(10);
 
     private readonly LocalNode _node = discovery.Node;
@@ -39,7 +43,7 @@ internal sealed partial class DnsPeerSearch(
     /// <inheritdoc/>
     public void OnOnline()
     {
-        foreach (var name in names) // one task each: a nonexistent name may take a long time to fail
+        foreach (var name in names) // one task per name, because a failing lookup can be slow
             _tasks.Start(() => PollAsync(name, _node.Termination));
     }
 
@@ -91,22 +95,24 @@ internal sealed partial class DnsPeerSearch(
                     hasWarned = true;
                 }
 
-                // Keep polling even with neighbors: other replicas may have formed a separate cluster while the DNS record was incomplete.
+                // Keep polling even if this node has neighbors, because other replicas may have formed a separate cluster while the DNS
+                // record was incomplete. Isolated nodes and observers (read-only nodes) poll more often. An observer has no other way to
+                // find isolated nodes.
                 var due = _node.Now + delay;
                 do
                     await timer.WaitAsync(delay < MaxDelayWhileIsolated ? delay : MaxDelayWhileIsolated, cancellationToken).ConfigureAwait(false);
-                while (_node.Now < due && !IsIsolated && !discovery.Options.IsObserver); // an observer finds isolated nodes only through DNS
+                while (_node.Now < due && !IsIsolated && !discovery.Options.IsObserver);
                 delay = 2 * delay < MaxDelay ? 2 * delay : MaxDelay;
             }
         }
         catch (Exception error) when (error is OperationCanceledException or NetworkClosedException)
         {
-            // The node stops.
+            // The node is shutting down.
         }
     }
 
     /// <summary>Resolves a name and probes the addresses that belong to no known peer.</summary>
-    /// <returns>The reason why no peer was found; null if one was found or the name lists no other address.</returns>
+    /// <returns>The reason why no peer was found. Null if a peer was found, or if the name resolves only to this node.</returns>
     private async Task<ContactFault?> DiscoverAsync(DnsEndPoint name, Dictionary<IPEndPoint, PeerId> dialled, CancellationToken cancellationToken)
     {
         IPAddress[] found;
@@ -146,7 +152,7 @@ internal sealed partial class DnsPeerSearch(
         if (peer == _node.Id)
             return $"{at} is this node, or shares its secret key";
 
-        // Add the address as an expiring hint, because replicas may get a new id on every start.
+        // Use an address source whose entries expire. Replicas may get a new id on every start, so permanent entries would accumulate.
         _node.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Gossip, [new TransportAddress.Ip(at)], now));
         bool isNew;
         lock (dialled)

@@ -7,13 +7,15 @@ namespace Mosaik.Discovery.Driver;
 
 /// <summary>Probes for a duplicate (another process with this node's identity key), and answers such probes.</summary>
 /// <remarks>
-/// A probe pings the local node id at an address that is not local, and a response proves that the responder has the same key. The response
-/// contains the real start time of the process, which its published version may have moved past, so both agree on which started first. A
-/// probe can also reach this process through an address that it does not know. It recognizes that case by the response's signature.
+/// <para>A probe pings this node's own id at a remote address. A valid response proves that the responder has the same key.</para>
+/// <para>The response carries the responder's actual start time, so that both processes agree on which one started first. The start time in
+/// a published peer entry is unsuitable, because it may have been advanced since.</para>
+/// <para>A probe can loop back to this process through an address that is not known to be local. To detect that, the detector remembers the
+/// signatures of the responses that it has sent.</para>
 /// </remarks>
 internal sealed class DuplicateDetector(DiscoveryDriver driver)
 {
-    /// <summary>A running process responds within a few round trips.</summary>
+    /// <summary>The timeout is short, because a running process responds within a few round trips.</summary>
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
 
     private const int MaxResponses = 16;
@@ -26,7 +28,8 @@ internal sealed class DuplicateDetector(DiscoveryDriver driver)
     public Action? Changed { get; set; }
 
     /// <summary>
-    /// Whether a duplicate started before this process. If so, this process must avoid actions for which a shared id is unsafe.
+    /// Whether a duplicate exists that started before this process. If so, this process must not do anything that requires a unique node
+    /// id.
     /// </summary>
     public bool MustYield => Volatile.Read(ref _known) is { WasFirst: true };
 

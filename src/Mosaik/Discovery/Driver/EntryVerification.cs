@@ -9,17 +9,22 @@ namespace Mosaik.Discovery.Driver;
 internal sealed class EntryVerification(
     SignatureVerifier verifier, SignatureBudget budget, TaskScheduler scheduler, TimeProvider timeProvider)
 {
-    /// <summary>A smaller batch does not justify a separate task.</summary>
+    /// <summary>The minimum number of entries per worker task. Smaller batches are not worth the scheduling overhead.</summary>
     private const int MinBatchSize = 8;
 
     private readonly long _epoch = timeProvider.GetTimestamp();
 
     public SignatureVerifier Verifier => verifier;
 
-    /// <summary>Charges one verification to a neighbor's budget. Returns false if the budget is exhausted.</summary>
+    /// <summary>
+    /// Checks the rate limit for one signature verification on behalf of a gossip neighbor. Returns false if the limit is exceeded.
+    /// </summary>
     public bool TryAcquire(PeerId neighbor) => budget.TryAcquire(neighbor, timeProvider.GetElapsedTime(_epoch));
 
-    /// <summary>Waits for signature budget, then returns the valid entries in input order and the faults of the others.</summary>
+    /// <summary>
+    /// Waits until the rate limit permits, then verifies the entries. Returns the valid entries in input order, and one fault for each
+    /// invalid entry.
+    /// </summary>
     public async ValueTask<(List<SignedPeerEntry> Verified, List<EntryFault> Faults)> VerifyWithFaultsAsync(
         IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
     {
@@ -34,7 +39,7 @@ internal sealed class EntryVerification(
             [.. results.Where(static r => r.Entry is null).Select(static r => r.Fault)]);
     }
 
-    /// <summary>Like <see cref="VerifyWithFaultsAsync"/>, but returns only the number of invalid entries.</summary>
+    /// <summary>Like <see cref="VerifyWithFaultsAsync"/>, but returns a count of the invalid entries instead of their faults.</summary>
     public async ValueTask<(List<SignedPeerEntry> Verified, int Failed)> VerifyAsync(
         IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
     {
@@ -42,7 +47,9 @@ internal sealed class EntryVerification(
         return (verified, faults.Count);
     }
 
-    /// <summary>Returns one result per candidate, with a null entry if it is invalid. The caller must have charged the budget.</summary>
+    /// <summary>
+    /// Returns one result per candidate, with a null entry for each invalid candidate. The caller must have applied the rate limit.
+    /// </summary>
     public async ValueTask<(SignedPeerEntry? Entry, EntryFault Fault)[]> VerifyEachAsync(
         IReadOnlyList<ParsedPeerEntry> candidates, CancellationToken cancellationToken)
     {

@@ -10,7 +10,8 @@ namespace Mosaik.Discovery.Driver;
 /// <param name="backlog">The capacity of the queue.</param>
 /// <param name="scheduler">Runs the subscriber's continuations.</param>
 /// <param name="setAwaited">
-/// Called before and after each wait, so that the hub holds a strong reference. A waiting subscriber could otherwise be garbage collected.
+/// Called with true before each wait for events, and with false afterward. The publisher normally references subscriptions weakly, and must
+/// hold a strong reference during the wait. Otherwise the waiting subscriber could be garbage-collected.
 /// </param>
 internal sealed class EventSubscription(
     DiscoveryEventOptions options, int backlog, TaskScheduler scheduler, Action<EventSubscription, bool> setAwaited)

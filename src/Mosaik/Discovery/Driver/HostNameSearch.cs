@@ -41,7 +41,7 @@ internal sealed partial class HostNameSearch(
     /// <inheritdoc/>
     public void OnOnline()
     {
-        foreach (var host in _hosts) // one task each: a nonexistent name may take a long time to fail
+        foreach (var host in _hosts) // one task per host, because a failing lookup can be slow
             _tasks.Start(() => PollAsync(host, node.Termination));
     }
 
@@ -66,7 +66,8 @@ internal sealed partial class HostNameSearch(
                 if (await ResolveAsync(host, shutdown).ConfigureAwait(false))
                     await discovery.DialAsync([new EndpointAddress(host.Peer)], shutdown).ConfigureAwait(false);
 
-                // Known peers are resolved too, because a replaced peer stays in the catalog for minutes.
+                // Keep resolving even if the peer is in the catalog. After its container is replaced, the outdated entry remains for
+                // minutes.
                 var isKnown = discovery.Catalog.Get(host.Peer) is not null;
                 await timer.WaitAsync(isKnown ? DelayWhileKnown : delay, shutdown).ConfigureAwait(false);
                 delay = isKnown ? InitialDelay : delay < MaxDelayWhileMissing ? delay * 2 : delay;
@@ -74,7 +75,7 @@ internal sealed partial class HostNameSearch(
         }
         catch (Exception error) when (error is OperationCanceledException or NetworkClosedException)
         {
-            // The node stops.
+            // The node is shutting down.
         }
     }
 
@@ -116,7 +117,7 @@ internal sealed partial class HostNameSearch(
 
         public DnsEndPoint At => at;
 
-        /// <summary>What the last lookup found; null before the first.</summary>
+        /// <summary>The addresses from the last lookup, or null before the first lookup.</summary>
         public IPAddress[]? Addresses { get; set; }
     }
 }

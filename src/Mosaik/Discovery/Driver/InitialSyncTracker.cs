@@ -3,12 +3,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Tracks whether the node has received catalogs from all peers that it expects. After that, a group missing from its catalog probably does
-/// not exist (docs/protocol/groups.md#a-new-group). Thread-safe.
+/// Tracks the initial discovery period, during which a node waits to receive the catalogs of the peers that it expects. After this period,
+/// the node can assume that a Raft group does not exist if no peer advertises it (docs/protocol/groups.md#a-new-group). Thread-safe.
 /// </summary>
 internal sealed class InitialSyncTracker(TimeProvider time)
 {
-    /// <summary>How long peers have to respond, or to find this node.</summary>
+    /// <summary>How long to wait for an expected peer to respond or to connect.</summary>
     public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
@@ -20,10 +20,10 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     private bool _isAwaited;
     private volatile bool _hasListedPeer;
 
-    /// <summary>Called when the wait last returned by <see cref="TimeLeft"/> has become shorter. Must not block or throw.</summary>
+    /// <summary>Called when the waiting period may end sooner than <see cref="TimeLeft"/> last reported. Must not block or throw.</summary>
     public Action? Changed { get; set; }
 
-    /// <summary>The time since the node received the first catalog of a peer; null if it has received none.</summary>
+    /// <summary>The time since this node first received a catalog from any peer, or null if that has not happened yet.</summary>
     public TimeSpan? SinceFirstContact
     {
         get
@@ -33,7 +33,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
         }
     }
 
-    /// <summary>Whether the node looks for peers by DNS name, mDNS or the DHT, and so has reason to expect some.</summary>
+    /// <summary>Whether DNS, mDNS or DHT discovery is enabled, which implies that the node expects to have peers.</summary>
     public bool LooksForPeers { get; set; }
 
     /// <summary>Whether the node has never known or expected a peer. Once false, it stays false.</summary>
@@ -49,7 +49,8 @@ internal sealed class InitialSyncTracker(TimeProvider time)
     private TimeSpan Now => time.GetElapsedTime(_epoch);
 
     /// <summary>
-    /// Returns the remaining wait if no more peers respond: zero when it is over, or null (unbounded) while no expected peer has responded.
+    /// Returns the time until the waiting period ends, assuming that no more peers respond. Returns zero if the period has ended. Returns
+    /// null, meaning no deadline, if peers were specified explicitly and no catalog has arrived yet.
     /// </summary>
     public TimeSpan? TimeLeft()
     {
@@ -71,7 +72,7 @@ internal sealed class InitialSyncTracker(TimeProvider time)
             _searchDeadline = Now + duration;
     }
 
-    /// <summary>Extends the wait for peers that may know this node from an earlier run and connect to it.</summary>
+    /// <summary>Extends the waiting period, so that peers that knew this node before it restarted have time to reconnect.</summary>
     public void ExpectInboundPeers()
     {
         lock (_lock)

@@ -7,21 +7,23 @@ namespace Mosaik.Discovery.Driver;
 
 /// <summary>This node's own peer entry. Any thread can change it. Changes are visible immediately, and are signed on demand.</summary>
 /// <remarks>
-/// <para>The state is one immutable object replaced by compare-and-swap, so nothing is hashed or signed under a lock and a change never
-/// waits for a signature.</para> <para>The high-water mark is the greatest version that this process has assigned to a published entry,
-/// ping response or departure. Each new version follows it. A pending entry gets its version only when it is signed, so a burst of changes
-/// costs one version and one signature.</para> <para>This class has no timer. The driver calls <see cref="Sign"/> at the end of its
-/// coalescing window.</para>
+/// <para>The state is one immutable object that is replaced by compare-and-swap. No lock is held while signing, so changes never wait for a
+/// signature.</para>
+/// <para>A version is a pair of timestamps: the process start time and the update time. The high-water mark is the greatest version that
+/// this process has used in a published entry, ping response or leave notification. Every new version is greater than the mark. A changed
+/// entry gets its version only when it is signed, so a burst of changes needs only one version and one signature.</para>
+/// <para>This class has no timer. The discovery driver calls <see cref="Sign"/> shortly after a change.</para>
 /// </remarks>
 internal sealed class LocalEntry
 {
     public const int MaxTickets = 16;
 
-    /// <summary>The limit for the data of all tickets together.</summary>
+    /// <summary>The maximum total size of all tickets, in bytes.</summary>
     public const int MaxTicketBytes = 64 * 1024;
 
     /// <summary>
-    /// The size limit for the application's changes: the size that peers accept, minus a reserve for the signature and future addresses.
+    /// The size up to which the application can grow the entry, in bytes. It is lower than the size that peers accept, to reserve space for
+    /// the signature and for addresses that are added later.
     /// </summary>
     public const int MaxBytes = ParsedPeerEntry.MaxLength - 1024;
 
@@ -30,7 +32,7 @@ internal sealed class LocalEntry
     private readonly SecretKey _secretKey;
     private Snapshot _state;
 
-    /// <summary>Creates and signs the first entry; its version is (now, now).</summary>
+    /// <summary>Creates and signs the first entry. Both timestamps of its version are the current time.</summary>
     public LocalEntry(
         SecretKey secretKey, NetworkId networkId, EndpointAddress address, ImmutableArray<Tag> tags, long nowMs, bool emulatesRust = false)
     {
@@ -45,7 +47,7 @@ internal sealed class LocalEntry
         _state = new Snapshot(entry, entry.Sign(secretKey), first, [first.Start], Pending: false, Forced: false, Assigned: false);
     }
 
-    /// <summary>Called after every content change, on the changing thread. Must not block or throw.</summary>
+    /// <summary>Called after every content change, on the thread that made the change. Must not block or throw.</summary>
     public Action? Changed { get; set; }
 
     /// <summary>The entry with all changes made so far; possibly not signed yet.</summary>
@@ -54,7 +56,9 @@ internal sealed class LocalEntry
     /// <summary>The greatest version assigned so far.</summary>
     public PeerVersion HighWater => Volatile.Read(ref _state).HighWater;
 
-    /// <summary>When this process started, by its clock at that time.</summary>
+    /// <summary>
+    /// The wall-clock time at which this process started, in Unix milliseconds. Unlike the start time in the version, it never changes.
+    /// </summary>
     public long FirstStart { get; }
 
     public SignedPeerEntry LastSigned => Volatile.Read(ref _state).LastSigned;
@@ -91,7 +95,7 @@ internal sealed class LocalEntry
             var state = Volatile.Read(ref _state);
             if (!state.Pending)
                 return state.LastSigned;
-            // The assigned version is stale if something else has since been signed with a later version.
+            // Assign a new version if the entry has none yet, or if a ping response or leave notification has since used a greater version.
             if (!state.Assigned || state.Entry.Version != state.HighWater)
             {
                 var version = state.HighWater.Next(nowMs);
@@ -105,7 +109,7 @@ internal sealed class LocalEntry
         }
     }
 
-    /// <summary>Advances the version without a change of content: a keep-alive.</summary>
+    /// <summary>Signs the entry with a new version even if its content has not changed. Used for keep-alives.</summary>
     public SignedPeerEntry Restamp(long nowMs)
     {
         while (true)
@@ -132,17 +136,20 @@ internal sealed class LocalEntry
     public SignedPeerEntry SignForDuplicate(long nowMs) =>
         Entry.WithVersion(new PeerVersion(FirstStart, nowMs)).Sign(_secretKey);
 
-    /// <summary>The entry that an observer presents in a sync: it identifies the network, and no node stores it.</summary>
+    /// <summary>
+    /// Signs the entry that an observer (a read-only node) sends in a catalog sync. The entry identifies the observer's network, but its
+    /// version is already expired, so that peers do not store it.
+    /// </summary>
     public SignedPeerEntry SignAsObserver() => Entry.WithVersion(PeerVersion.OfObserver).Sign(_secretKey);
 
-    /// <summary>Whether this process has signed an entry of this version.</summary>
+    /// <summary>Whether the version originates from this process, as opposed to another process with the same node id.</summary>
     public bool IsOwn(PeerVersion version)
     {
         var state = Volatile.Read(ref _state);
         return state.Starts.Contains(version.Start) && !version.IsNewerThan(state.HighWater);
     }
 
-    /// <summary>Signs a departure with a fresh version.</summary>
+    /// <summary>Signs a leave notification with a new version.</summary>
     public Departure SignDeparture(DateTimeOffset now)
     {
         while (true)
@@ -166,8 +173,9 @@ internal sealed class LocalEntry
     }
 
     /// <summary>
-    /// Resets the version after a clock jump, as if the process had just started. A version from a slow clock could be mistaken for one
-    /// that predates a departed run. Versions from a fast clock would stay future-dated until real time catches up.
+    /// Resets the version after a wall clock jump, as if the process had just started. If the clock was behind, peers could mistake the old
+    /// start time for that of a process that has already left. If the clock was ahead, all further versions would be dated in the future
+    /// until real time catches up.
     /// </summary>
     public SignedPeerEntry BeginRun(long nowMs)
     {
@@ -190,7 +198,8 @@ internal sealed class LocalEntry
     });
 
     /// <summary>
-    /// Returns the size of the tags, streams, groups and tickets. Only their growth is rejected, never an address change or a removal.
+    /// Returns the encoded size of the tags, streams, groups and tickets. The size limit rejects a change only if it increases this size,
+    /// so address changes and removals always succeed.
     /// </summary>
     private static int ListedBytes(PeerEntry entry) => entry.Layout.Length - entry.Layout.Tags.CountStart;
 
@@ -212,7 +221,7 @@ internal sealed class LocalEntry
     /// <param name="HighWater">The greatest version assigned.</param>
     /// <param name="Starts">The start times that this process has used in versions, oldest first.</param>
     /// <param name="Pending">Whether the entry needs to be signed.</param>
-    /// <param name="Forced">Whether to sign it even if its content is unchanged.</param>
+    /// <param name="Forced">Whether to sign the entry even if its content is unchanged.</param>
     /// <param name="Assigned">Whether the entry already has the version that it will be signed with.</param>
     private sealed record Snapshot(
         PeerEntry Entry,

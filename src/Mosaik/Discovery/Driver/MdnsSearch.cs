@@ -15,8 +15,8 @@ namespace Mosaik.Discovery.Driver;
 
 /// <summary>Discovers peers and announces this node through multicast DNS (docs/protocol/discovery.md#on-the-local-network).</summary>
 /// <remarks>
-/// Announcements are only address hints. Nodes that claim to belong to this network are contacted. The addresses of all other nodes are
-/// only recorded, in case the application connects to them.
+/// mDNS announcements are unauthenticated, so they serve only as address hints. This node contacts a node only if its announcement carries
+/// the network marker, a short hash of the network id. Other nodes' addresses are recorded in case the application connects to them.
 /// </remarks>
 internal sealed class MdnsSearch : ISubsystem, IAddressLookup
 {
@@ -105,7 +105,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
     private MdnsAnnouncement CreateAnnouncement()
     {
         var address = _node.Address;
-        ImmutableArray<string> texts = _discovery.Options.IsObserver ? [] : [$"{NetworkKey}={_networkMarker}"]; // peers contact only nodes with the marker
+        ImmutableArray<string> texts = _discovery.Options.IsObserver ? [] : [$"{NetworkKey}={_networkMarker}"]; // observers omit the marker so that peers do not contact them
         if (address.Addresses.OfType<TransportAddress.Relay>().FirstOrDefault() is { } relay)
             texts = texts.Add($"{RelayKey}={relay.Url}");
         return new MdnsAnnouncement(_instance, [.. address.EndPoints], texts);
@@ -124,7 +124,7 @@ internal sealed class MdnsSearch : ISubsystem, IAddressLookup
                 found.TrySetResult();
         }
 
-        // The first attempt may fail, so an isolated node retries on every announcement.
+        // An isolated node contacts the peer after every announcement, because earlier connection attempts may have failed.
         if (announcement.Texts.ValueOf(NetworkKey) == _networkMarker && (isNewOrMoved || _discovery.IsIsolated))
             _discovery.OnHint(peer);
         if (isNewOrMoved)

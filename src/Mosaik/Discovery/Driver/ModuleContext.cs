@@ -9,7 +9,8 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// The node services shared by all classes of a module that builds on discovery: identity, clock, scheduler, catalog and opening links.
+/// Gives a module, such as streams or groups, access to the node's services: its identity, clock, scheduler, peer catalog and outbound
+/// connections.
 /// </summary>
 /// <param name="discovery">The node's discovery.</param>
 /// <param name="protocol">The module's wire protocol.</param>

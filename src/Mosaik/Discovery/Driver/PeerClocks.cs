@@ -10,8 +10,8 @@ namespace Mosaik.Discovery.Driver;
 /// exceeds <see cref="DiscoveryOptions.MaxTimeDrift"/>.
 /// </summary>
 /// <remarks>
-/// An entry may just be old, so the peer is pinged for a freshly signed one. Background checks are limited to one per peer and minute, and
-/// four at a time. Thread-safe.
+/// An old timestamp does not prove clock skew, because the entry may have been signed long ago. The peer is therefore pinged, which returns
+/// a newly signed entry. Background checks run at most once a minute for each peer, and at most four run concurrently. Thread-safe.
 /// </remarks>
 internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
 {
@@ -29,7 +29,10 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
     /// <summary>Called when a background check finds excessive skew. Must not throw.</summary>
     public Func<PeerId, CancellationToken, Task>? SkewDetected { get; set; }
 
-    /// <summary>Whether the timestamp of an entry just received from its owner is outside the tolerance.</summary>
+    /// <summary>
+    /// Whether a version's timestamp differs from the local time by more than <see cref="Tolerance"/>. The version must come from an entry
+    /// that was just received directly from its author.
+    /// </summary>
     public bool IsSuspicious(PeerVersion version) =>
         !Saturating.IsWithin(version.Update, driver.WallMs, (long)tolerance.TotalMilliseconds);
 

@@ -4,7 +4,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>The changes of a followed peer since its last update was read.</summary>
+/// <summary>The accumulated changes to one peer that a <see cref="PeerFollower"/> has not read yet.</summary>
 /// <param name="PeerId">The peer.</param>
 /// <param name="Entry">The peer's latest entry if it was updated, even by a keep-alive; otherwise null.</param>
 /// <param name="RttChanged">Whether its smoothed round-trip time changed.</param>
@@ -12,12 +12,13 @@ namespace Mosaik.Discovery.Driver;
 internal readonly record struct FollowedPeerUpdate(PeerId PeerId, PeerEntry? Entry, bool RttChanged);
 
 /// <summary>
-/// Subscribes to entry and round-trip time changes of selected peers. Updates are coalesced per peer, so a slow reader's memory is bounded
-/// by the number of followed peers. Other peers cause no work.
+/// Subscribes to changes in the catalog entries and round-trip times of selected peers. Updates are coalesced per peer, so the queue never
+/// holds more items than there are followed peers, even if the reader is slow.
 /// </summary>
 /// <remarks>
-/// Departures are not reported, because open connections keep using the last known entry. The owner waits on its signal and then drains the
-/// updates. Thread-safe, with a single reader. The hub's lock is acquired before the queue's lock.
+/// A peer's removal from the catalog is not reported, because open connections keep using its last known entry. To consume updates, wait on
+/// the signal passed to the constructor, then call <see cref="TryTake"/> until it returns false. Thread-safe, with a single reader. Lock
+/// order: the hub's lock, then the queue's lock.
 /// </remarks>
 internal sealed class PeerFollower(DiscoveryHub hub, Signal signal) : IDisposable
 {

@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Pings a peer to get its round-trip time and current entry: sends an empty frame, receives a signed entry, and closes with code 200. The
-/// 5 s deadline includes connecting.
+/// The client side of the ping protocol, which obtains a peer's round-trip time and current peer entry. The client sends an empty frame,
+/// receives the signed entry, and closes the link with code 200. The 5 s timeout includes the time to connect.
 /// </summary>
 internal static class Ping
 {

@@ -4,9 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>
-/// Answers pings with a newly versioned local entry. The response is cached for 50 ms, unless something else is signed meanwhile.
-/// </summary>
+/// <summary>Responds to pings with this node's peer entry, signed with a new version. The response is reused for up to 50 ms.</summary>
 internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
 {
     private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(50);
@@ -39,7 +37,7 @@ internal sealed class PingHandler(DiscoveryDriver driver) : IProtocolHandler
     {
         var now = driver.Now.Monotonic;
         driver.Local.Sign(driver.WallMs); // sign pending changes first
-        // The response must have the newest version, so the cache is valid only if nothing was signed since.
+        // The response must carry the newest version, so reuse the cached response only if this node has not signed a newer version.
         if (Volatile.Read(ref _last) is { } last && now - last.At < CacheDuration && last.Entry.Version == driver.Local.HighWater)
             return last.Entry.Bytes;
         var entry = driver.Local.SignForPingResponse(driver.WallMs);

@@ -10,18 +10,21 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Driver;
 
-/// <summary>DHT discovery through the <see cref="SharedRecord"/>: polls the record, and periodically adds this node to it.</summary>
+/// <summary>
+/// DHT discovery through the <see cref="SharedRecord"/>, a single DHT item that lists some of the network's nodes. This class polls the
+/// record for peers, and periodically adds this node to it.
+/// </summary>
 internal sealed class SharedRecordSearch : DhtSearch
 {
     private const int MaxAttempts = 11;
-    private const int ManyPeers = 24; // in larger networks, only a random subset of nodes competes for a full record
+    private const int ManyPeers = 24; // above this peer count, nodes randomly skip publishing to a full record
     private const uint TimeToLive = 900;
 
     private static readonly TimeSpan MaxInitialDelay = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan MinPublishInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan FailureRetryDelay = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan ConflictRetryDelay = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan MaxSleep = TimeSpan.FromSeconds(5); // how soon a lost neighbor or a new address is noticed
+    private static readonly TimeSpan MaxSleep = TimeSpan.FromSeconds(5); // the interval for checking for lost neighbors and address changes
 
     private readonly SharedRecord _record;
     private readonly DhtPollBackoff _backoff;
@@ -44,7 +47,7 @@ internal sealed class SharedRecordSearch : DhtSearch
             if (IsIsolated && !wasIsolated)
                 pollAt = Node.Now; // poll immediately after losing the last neighbor
             wasIsolated = IsIsolated;
-            var addresses = Discovery.Options.IsObserver ? [] : AddressText.Choose(Node.Address); // without addresses, nothing is published
+            var addresses = Discovery.Options.IsObserver ? [] : AddressText.Choose(Node.Address); // an observer (read-only node) never publishes itself
             if (!addresses.SequenceEqual(published) && publishedAt != TimeSpan.MinValue)
                 publishAt = Min(publishAt, publishedAt + MinPublishInterval);
             if (Node.Now >= pollAt)

@@ -3,9 +3,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver;
 
 /// <summary>
-/// Limits signature verifications to 2,000 per second with a burst of 20,000, because attackers can create identities faster than a node
-/// can verify them. Over the limit, syncs wait and gossip is dropped. When the budget is low, each neighbor gets at most a quarter of it,
-/// so that one flooding neighbor cannot starve the others.
+/// Rate limits signature verifications to 2,000 per second with a burst of 20,000, because attackers can create identities faster than a
+/// node can verify them. When the limit is exceeded, catalog syncs are delayed and gossip messages are dropped. When few tokens remain,
+/// each gossip neighbor is limited to a quarter of the rate, so that one flooding neighbor cannot starve the others.
 /// </summary>
 /// <remarks>This is a token bucket whose balance can go negative: a reservation always succeeds and returns a delay. Thread-safe.</remarks>
 internal sealed class SignatureBudget
@@ -41,7 +41,7 @@ internal sealed class SignatureBudget
             if (!_neighbors.TryGetValue(neighbor, out var share))
             {
                 if (_neighbors.Count >= MaxNeighbors)
-                    _neighbors.Clear(); // a node has few neighbors, so nearly all entries are stale
+                    _neighbors.Clear(); // a node has only a few neighbors at a time, so most buckets are unused
                 _neighbors[neighbor] = share = new Bucket(NeighborDivisor);
             }
             var left = share.Refill(now);
@@ -54,7 +54,7 @@ internal sealed class SignatureBudget
         }
     }
 
-    /// <summary>A token bucket with the total rate and burst size divided by <c>divisor</c>.</summary>
+    /// <summary>A token bucket whose rate and burst size are the overall limits divided by <c>divisor</c>.</summary>
     private sealed class Bucket(int divisor)
     {
         private TimeSpan _updated;

@@ -13,7 +13,7 @@ internal enum StreamPeerDeltaKind
     /// <summary>The peer no longer advertises the stream, or has left.</summary>
     Removed,
 
-    /// <summary>The local entry changed, which may change whether producers accept this node.</summary>
+    /// <summary>This node's peer entry changed, which may affect whether producers accept this node as a consumer.</summary>
     OwnEntryChanged,
 }
 
@@ -21,14 +21,14 @@ internal enum StreamPeerDeltaKind
 /// <param name="Kind">What happened.</param>
 /// <param name="PeerId">The peer; this node for <see cref="StreamPeerDeltaKind.OwnEntryChanged"/>.</param>
 /// <param name="Entry">The peer's current entry; null when removed.</param>
-/// <param name="ContentChanged">Whether more than the version changed since the previous delta.</param>
+/// <param name="ContentChanged">Whether the entry's content, and not just its version, changed since the previous delta.</param>
 /// <param name="Restarted">Whether the peer restarted since the previous delta.</param>
 internal sealed record StreamPeerDelta(
     StreamPeerDeltaKind Kind, PeerId PeerId, PeerEntry? Entry, bool ContentChanged, bool Restarted);
 
 /// <summary>
-/// Delivers the current producers of a stream, and then their changes, to a single reader. Deltas are coalesced per peer, so a slow
-/// reader's memory is bounded by the number of peers.
+/// A subscription to the set of peers that produce a stream. A single reader first receives the current producers, and then a delta for
+/// each change. Deltas are coalesced per peer, so the queue holds at most one delta per peer even if the reader is slow.
 /// </summary>
 internal sealed class StreamPeers : IDisposable
 {
@@ -43,7 +43,7 @@ internal sealed class StreamPeers : IDisposable
     private readonly Action<StreamPeers> _onDisposed;
     private volatile bool _ended;
 
-    /// <param name="streams">The ids of the stream: a producer lists at least one of them.</param>
+    /// <param name="streams">The stream's id and aliases. A peer is a producer if it advertises any of these ids.</param>
     /// <param name="self">This node.</param>
     /// <param name="signal">Set when a delta is available. The reader may share it with other event sources.</param>
     /// <param name="onDisposed">Called on disposal.</param>
@@ -70,7 +70,7 @@ internal sealed class StreamPeers : IDisposable
         var isProducer = AdvertisesStream(change.New);
         if (isProducer)
         {
-            var restarted = wasProducer && change.New!.Version.Start > change.Old!.Version.Start; // both exist
+            var restarted = wasProducer && change.New!.Version.Start > change.Old!.Version.Start; // not null: both entries advertise the stream
             Add(new StreamPeerDelta(StreamPeerDeltaKind.Current, change.Id, change.New, change.ContentChanged || !wasProducer, restarted));
         }
         else if (wasProducer)

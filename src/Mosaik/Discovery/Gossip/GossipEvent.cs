@@ -21,10 +21,10 @@ internal abstract record GossipEvent
     /// <summary>A broadcast from another node was received.</summary>
     /// <param name="Content">The bytes; the receiver may keep them.</param>
     /// <param name="Scope">The scope as received, including the hop count.</param>
-    /// <param name="DeliveredFrom">The previous hop, which need not be the author.</param>
+    /// <param name="DeliveredFrom">The neighbor that delivered the message, which is not necessarily its author.</param>
     public sealed record Received(ReadOnlyMemory<byte> Content, GossipScope Scope, PeerId DeliveredFrom) : GossipEvent;
 
-    /// <summary>The subscriber was too slow: the oldest events are lost. It stays subscribed.</summary>
+    /// <summary>The subscriber fell behind, so its oldest events were dropped. The subscription remains active.</summary>
     /// <param name="Count">The number of events dropped since the previous lag event.</param>
     public sealed record Lagged(long Count) : GossipEvent;
 }

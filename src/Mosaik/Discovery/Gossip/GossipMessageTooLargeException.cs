@@ -9,7 +9,7 @@ internal sealed class GossipMessageTooLargeException : MosaikException
         : base($"A gossip message is limited to {limit} bytes of content, but this one has {actualSize}.") =>
         (Limit, ActualSize) = (limit, actualSize);
 
-    /// <summary>The largest content in bytes.</summary>
+    /// <summary>The maximum content size, in bytes.</summary>
     public int Limit { get; }
 
     /// <summary>The size of the content in bytes.</summary>

@@ -3,9 +3,9 @@ using Mosaik.Networking;
 namespace Mosaik.Discovery.Gossip;
 
 /// <summary>
-/// Options for the gossip protocol that propagates announcements, which uses HyParView for membership and PlumTree for
-/// broadcast. They are validated when the node starts. <see cref="MaxMessageSize"/> must be the same on all nodes of a
-/// network, and the other options should be.
+/// Options for the gossip protocol that propagates announcements. The protocol uses HyParView for membership and PlumTree for broadcast.
+/// The options are validated when the node starts. All nodes of a network should use the same values, and must use the same
+/// <see cref="MaxMessageSize"/>.
 /// </summary>
 public sealed record GossipOptions
 {
@@ -29,7 +29,7 @@ public sealed record GossipOptions
     public int ActiveRandomWalkLength { get; init; } = 6;
 
     /// <summary>
-    /// The number of remaining hops at which a forwarded join request adds the joining node to the passive view. The
+    /// A node that receives a forwarded join request with exactly this many hops left adds the joining node to its passive view. The
     /// default is 3.
     /// </summary>
     public int PassiveRandomWalkLength { get; init; } = 3;
@@ -50,26 +50,26 @@ public sealed record GossipOptions
     public TimeSpan ShuffleInterval { get; init; } = TimeSpan.FromSeconds(60);
 
     /// <summary>
-    /// How long to wait for a peer from the passive view to accept a neighbor request, including the time to connect.
-    /// Three round-trip times are added. The default is 500 ms.
+    /// How long to wait for a peer from the passive view to accept a neighbor request, including the time to connect. The effective timeout
+    /// is this value plus three round-trip times. The default is 500 ms.
     /// </summary>
     public TimeSpan NeighborRequestTimeout { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// How long to wait for a payload after a neighbor first advertises it (IHave) before requesting it (Graft). Four
-    /// times the longest round-trip time to a neighbor is added. The default is 80 ms.
+    /// How long to wait for a payload that a neighbor has advertised (IHave) before requesting it (Graft). The effective timeout is this
+    /// value plus four round-trip times to the slowest neighbor. The default is 80 ms.
     /// </summary>
     public TimeSpan GraftTimeout1 { get; init; } = TimeSpan.FromMilliseconds(80);
 
     /// <summary>
-    /// How long to wait for a requested payload before asking another neighbor. Slightly more than one round-trip time
-    /// to the requested neighbor is added. The default is 40 ms.
+    /// How long to wait for a payload that was requested from one neighbor before requesting it from another. The effective timeout is this
+    /// value plus 1.1 round-trip times to the first neighbor. The default is 40 ms.
     /// </summary>
     public TimeSpan GraftTimeout2 { get; init; } = TimeSpan.FromMilliseconds(40);
 
     /// <summary>
-    /// How long payload advertisements (IHave) are batched if none were sent during the last
-    /// <see cref="DispatchInterval"/>. The default is 5 ms.
+    /// How long payload advertisements (IHave) are batched when traffic is low. If a batch was sent within the last
+    /// <see cref="DispatchInterval"/>, the next batch also waits for that interval to elapse. The default is 5 ms.
     /// </summary>
     public TimeSpan DispatchTimeout { get; init; } = TimeSpan.FromMilliseconds(5);
 
@@ -85,10 +85,7 @@ public sealed record GossipOptions
     /// </summary>
     public TimeSpan SendInterval { get; init; } = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>
-    /// The number of hops by which a path must be shorter to replace the current path in the broadcast tree. The
-    /// default is 7.
-    /// </summary>
+    /// <summary>The broadcast tree switches to an alternative path if that path is at least this many hops shorter. The default is 7.</summary>
     public int OptimizationThreshold { get; init; } = 7;
 
     /// <summary>How long payloads are cached for peers that request them. The default is 30 seconds.</summary>
@@ -121,8 +118,8 @@ public sealed record GossipOptions
     public int InboundQueueCapacity { get; init; } = 1024;
 
     /// <summary>
-    /// The maximum number of events queued for one subscriber. If the queue is full, the oldest events are dropped and
-    /// the subscriber is notified of their number. The default is 2048.
+    /// The maximum number of events queued for one subscriber. If the queue is full, the oldest events are dropped and the subscriber is
+    /// told how many it missed. The default is 2048.
     /// </summary>
     public int SubscriberQueueCapacity { get; init; } = 2048;
 

@@ -5,9 +5,9 @@ namespace Mosaik.Discovery.Gossip;
 
 /// <summary>A node's gossip layer, shared by all its topics. Thread-safe.</summary>
 /// <remarks>
-/// Create the instance and register it with the router before the node accepts connections. Then call <see cref="Start"/>,
-/// <see cref="SubscribeAsync"/>, <see cref="LeaveAsync"/> and <see cref="IAsyncDisposable.DisposeAsync"/>, in that order. An aborted node
-/// skips to disposal.
+/// Create the instance and register it with the protocol router before the node accepts connections. Then call <see cref="Start"/>,
+/// <see cref="SubscribeAsync"/>, <see cref="LeaveAsync"/> and <see cref="IAsyncDisposable.DisposeAsync"/>, in that order. To abort without
+/// leaving gracefully, dispose the instance directly.
 /// </remarks>
 internal interface IGossip : IAsyncDisposable
 {
@@ -15,8 +15,8 @@ internal interface IGossip : IAsyncDisposable
     void Start();
 
     /// <summary>
-    /// Subscribes to a topic, creating it if needed. Existing neighbors are reported first, and then each given peer is sent one Join. A
-    /// topic without bootstrap peers still accepts joins.
+    /// Subscribes to a topic, creating it if needed. The subscriber first receives a NeighborUp event for each existing neighbor. A Join
+    /// message is then sent to each bootstrap peer. Other nodes can join this node even if there are no bootstrap peers.
     /// </summary>
     /// <param name="topic">The topic.</param>
     /// <param name="bootstrap">The peers to join. Their addresses must be in the address book or resolvable by a lookup.</param>

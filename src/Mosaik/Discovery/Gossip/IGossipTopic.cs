@@ -22,11 +22,11 @@ internal interface IGossipTopic : IDisposable
     IGossipEvents Events { get; }
 
     /// <summary>
-    /// Broadcasts content, which is lost if there are no neighbors. Identical content within 90 s is treated as a duplicate and not
-    /// delivered again.
+    /// Broadcasts content to the topic. The broadcast is lost if the node has no neighbors. Receivers drop the content as a duplicate if
+    /// they received identical bytes within the last 90 s.
     /// </summary>
     /// <param name="content">The bytes, which are copied.</param>
-    /// <param name="scope">Swarm or neighbors.</param>
+    /// <param name="scope">Whether to deliver to all nodes in the topic or only to direct neighbors.</param>
     /// <param name="cancellationToken">Cancels the wait for space in the command queue.</param>
     /// <returns>A task that completes when the broadcast is queued, usually synchronously.</returns>
     /// <exception cref="GossipMessageTooLargeException">The content is too large. Thrown synchronously, before anything is queued.</exception>
@@ -42,7 +42,7 @@ internal interface IGossipTopic : IDisposable
     /// <exception cref="NetworkClosedException">Gossip has stopped.</exception>
     ValueTask JoinPeersAsync(IReadOnlyCollection<PeerId> peers, CancellationToken cancellationToken = default);
 
-    /// <summary>Cancels the joins of peers that have not been reached yet. Other peers are not affected.</summary>
+    /// <summary>Cancels the Join messages that are still waiting for a connection. Joins that were already sent are not affected.</summary>
     /// <param name="peers">The peers whose joins to cancel.</param>
     /// <param name="cancellationToken">Cancels the wait for space in the command queue.</param>
     /// <returns>A task that completes when the request is queued.</returns>

@@ -3,11 +3,12 @@ using Mosaik.Discovery.Gossip.Protocol;
 namespace Mosaik.Discovery.Gossip;
 
 /// <summary>
-/// A process-wide cache of recent payloads whose ids have been verified. The same payload arrives from several neighbors and at every node
-/// in the process, and a cache hit avoids hashing and copying it again.
+/// A process-wide cache of recent gossip payloads whose message id (content hash) has been verified. The same payload arrives from several
+/// neighbors, and a process may host several nodes. A cache hit avoids hashing and copying the payload again.
 /// </summary>
 /// <remarks>
-/// The cache has two generations. Hits move to the young generation, and when that is full the old one is discarded. Thread-safe.
+/// The cache has a young and an old generation. New and recently used payloads go into the young generation. When the young generation is
+/// full, it replaces the old generation. Thread-safe.
 /// </remarks>
 internal sealed class KnownPayloads
 {

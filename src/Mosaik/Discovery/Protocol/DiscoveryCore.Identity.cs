@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol;
 
-// Handles signs of a duplicate: another process that uses this node's id.
+// This part of the core detects duplicate nodes: other processes that use this node's id.
 internal sealed partial class DiscoveryCore
 {
     private ImmutableArray<TransportAddress> _duplicateAt = [];
@@ -30,7 +30,10 @@ internal sealed partial class DiscoveryCore
     private void OnEntryWithLocalId(SignedPeerEntry entry, DiscoveryTime now) =>
         RequestDuplicateProbe(entry.Version, entry.Entry.Address.Addresses, now);
 
-    /// <summary>Repeats the probe when due, to check newer entries or to see whether a known duplicate is still running.</summary>
+    /// <summary>
+    /// Repeats the probe if it is due. A repeat is needed if another process has published a newer entry under this node's id, or to check
+    /// whether a known duplicate is still running.
+    /// </summary>
     private void ProbeForDuplicate(DiscoveryTime now)
     {
         if (!_hasLeft && now.Monotonic >= _identity.NextProbe)

@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Protocol;
 
-// The common processing before and after every input.
+// This part of the core contains the processing that runs before and after every input to the state machine.
 internal sealed partial class DiscoveryCore
 {
     private DiscoveryTime _now; // the time of the current input
@@ -19,7 +19,10 @@ internal sealed partial class DiscoveryCore
         return new InputScope(this);
     }
 
-    /// <summary>Propagates changes between the components, publishes the catalog, and collects the due syncs and probes.</summary>
+    /// <summary>
+    /// Completes an input. Passes changes between the core's components, publishes the catalog, and requests the catalog syncs and
+    /// round-trip time probes that are due.
+    /// </summary>
     private void Finish(DiscoveryTime now)
     {
         if (_announce is not null)
@@ -65,7 +68,7 @@ internal sealed partial class DiscoveryCore
     {
         _catalog.Check();
         Invariant.Holds(_missing.Ids.Count <= MissingPeers.MaxPeers && !_missing.Contains(State.Self));
-        Invariant.Holds(_online || Effects.Probes.Count == 0, "nobody is pinged before the node is online");
+        Invariant.Holds(_online || Effects.Probes.Count == 0, "no peer is pinged before the node is online");
     }
 
     private readonly ref struct InputScope(DiscoveryCore core)

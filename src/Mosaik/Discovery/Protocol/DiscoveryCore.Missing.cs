@@ -3,30 +3,32 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol;
 
-// Reconnects to missing peers, which disappeared without announcing a departure.
+// This part of the core reconnects to missing peers: peers that disappeared without sending a leave notification.
 internal sealed partial class DiscoveryCore
 {
     private readonly MissingPeers _missing = new();
     private TimeSpan _nextScanAt;
 
-    /// <summary>Returns the join candidates: peers with fresh entries, and missing peers.</summary>
+    /// <summary>Returns the peers that can be asked to become gossip neighbors: peers with unexpired entries, and missing peers.</summary>
     private List<PeerId> JoinablePeers(DiscoveryTime now) =>
     [
         .. _catalog.State.Signed.Keys.Concat(_catalog.State.Unsigned.Keys).Where(id => _catalog.IsFresh(id, now.WallMs)),
         .. _missing.Ids.Where(id => !_catalog.IsFresh(id, now.WallMs)),
     ];
 
-    /// <summary>Restores a missing peer's last address to the address book before a dial, because no other source may have it.</summary>
+    /// <summary>
+    /// Adds a missing peer's last known address back to the address book before connecting. The address may have expired everywhere else.
+    /// </summary>
     private void RestoreAddress(PeerId id)
     {
         if (_missing.AddressOf(id) is { } address)
             Effects.RestoredAddresses.Add(address);
     }
 
-    /// <summary>Detecting missing peers requires gossip, because it relies on keep-alives.</summary>
+    /// <summary>Whether to scan for missing peers. Scanning requires gossip, which delivers the keep-alives.</summary>
     private bool DetectsMissingPeers => _announce is not null && _online && !_hasLeft;
 
-    /// <summary>Scans the catalog for peers whose keep-alives are overdue, and expires old missing peers.</summary>
+    /// <summary>Marks peers as missing if their keep-alives are overdue, and gives up on peers that have been missing for too long.</summary>
     private void ScanForMissingPeers(DiscoveryTime now)
     {
         if (!DetectsMissingPeers || now.Monotonic < _nextScanAt)
@@ -37,12 +39,15 @@ internal sealed partial class DiscoveryCore
         foreach (var entry in _catalog.TakeOverdue(now.WallMs))
             MarkMissing(entry.Entry, now);
         if (_announce is { IsIsolated: true })
-            return; // an isolated node keeps its missing peers, because it has no others
+            return; // a node without neighbors never gives up on missing peers
         foreach (var id in _missing.TakeExpired(now.Monotonic))
             _syncs.StopReconnecting(id);
     }
 
-    /// <summary>Starts reconnecting to a peer that has disappeared. Peers known only through fed entries are ignored.</summary>
+    /// <summary>
+    /// Starts reconnecting to a peer that has disappeared. Ignores peers that are known only because the application supplied their
+    /// entries.
+    /// </summary>
     private void MarkMissing(PeerEntry entry, DiscoveryTime now)
     {
         if (_hasLeft || _missing.Contains(entry.Id) || !_syncs.Knows(entry.Id) || !_syncs.IsRandomlySelected())

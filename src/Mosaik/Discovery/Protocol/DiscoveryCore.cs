@@ -8,16 +8,21 @@ using Mosaik.Quic;
 
 namespace Mosaik.Discovery.Protocol;
 
-/// <summary>Discovery as a pure state machine. It takes inputs with the current time and produces <see cref="Effects"/>.</summary>
+/// <summary>
+/// The discovery protocol as a state machine without I/O. The caller (the driver) supplies inputs and the current time, and performs the
+/// actions listed in <see cref="Effects"/>.
+/// </summary>
 /// <remarks>
-/// <para>The core connects independent components: the catalog (<see cref="CatalogStore"/>), sync scheduling (<see cref="SyncTable"/>),
-/// keep-alives (<see cref="AnnounceClock"/>), announcing and joining (<see cref="AnnounceCore"/>), reconnection
-/// (<see cref="MissingPeers"/>), pings (<see cref="RttProber"/>, <see cref="RustPeerPings"/>) and duplicate id detection
-/// (<see cref="IdentityGuard"/>). A new or updated peer becomes a sync candidate, unless the application fed its entry. A removed peer is
-/// discarded or marked as missing.</para> <para>The driver calls <see cref="GoOnline"/> once. After each input it applies and clears the
-/// effects, and it calls <see cref="HandleTimeout"/> no later than <see cref="NextTimeout"/>. Every input that has effects starts with
-/// <see cref="Begin"/>.</para> <para>The core does not verify, sign or send anything. The driver verifies entries, runs syncs and pings,
-/// and reports their results. <c>LocalEntry</c> holds the local entry.</para>
+/// <para>The core coordinates independent components: the peer catalog (<see cref="CatalogStore"/>), the scheduling of catalog exchanges,
+/// called syncs (<see cref="SyncTable"/>), keep-alives (<see cref="AnnounceClock"/>), gossip announcements and joins
+/// (<see cref="AnnounceCore"/>), reconnection (<see cref="MissingPeers"/>), pings (<see cref="RttProber"/>, <see cref="RustPeerPings"/>)
+/// and duplicate id detection (<see cref="IdentityGuard"/>). A new or updated peer becomes a candidate for a sync, unless the application
+/// supplied its entry. A removed peer is either discarded or marked as missing for reconnection.</para>
+/// <para>The driver calls <see cref="GoOnline"/> once. After each input it performs and clears the effects, and it calls
+/// <see cref="HandleTimeout"/> no later than <see cref="NextTimeout"/>. Every input method that can produce effects must first call
+/// <see cref="Begin"/>.</para>
+/// <para>The core does not verify, sign or send anything. The driver verifies entries, runs syncs and pings, and reports their results.
+/// This node's own entry is stored in <c>LocalEntry</c>.</para>
 /// </remarks>
 internal sealed partial class DiscoveryCore
 {
@@ -40,11 +45,11 @@ internal sealed partial class DiscoveryCore
     private readonly Func<List<PeerId>> _joinable;
 
     /// <summary>Creates the core of one node.</summary>
-    /// <param name="network">Its network.</param>
-    /// <param name="self">Its id.</param>
-    /// <param name="options">Its settings.</param>
-    /// <param name="random">Its randomness.</param>
-    /// <param name="announces">Whether the node uses gossip. If not, only syncs keep its entry alive.</param>
+    /// <param name="network">The network id.</param>
+    /// <param name="self">The local node id.</param>
+    /// <param name="options">The discovery options.</param>
+    /// <param name="random">The random source.</param>
+    /// <param name="announces">Whether the node uses gossip. If false, periodic syncs keep the node's entry from expiring on its peers.</param>
     public DiscoveryCore(NetworkId network, PeerId self, DiscoveryOptions options, RandomSource random, bool announces = false)
     {
         _options = options;
@@ -67,7 +72,7 @@ internal sealed partial class DiscoveryCore
     /// <summary>The actions that the driver must perform.</summary>
     public DiscoveryEffects Effects { get; } = new();
 
-    /// <summary>The catalog as published last.</summary>
+    /// <summary>The most recently published catalog snapshot.</summary>
     public CatalogState State => _catalog.State;
 
     /// <summary>Sets the baseline for detecting clock jumps. Call it before the local entry is created.</summary>
@@ -87,9 +92,9 @@ internal sealed partial class DiscoveryCore
             Observe(peer.Id, SyncReason.Bootstrap, now);
     }
 
-    /// <summary>Offers verified entries; the result has one item for each of them.</summary>
+    /// <summary>Submits verified entries to the catalog, and returns one result per entry.</summary>
     /// <param name="entries">The entries.</param>
-    /// <param name="source">Where they come from.</param>
+    /// <param name="source">The origin of the entries.</param>
     /// <param name="now">The current time.</param>
     public UpsertResult[] Offer(
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, DiscoveryTime now)
@@ -105,7 +110,8 @@ internal sealed partial class DiscoveryCore
             if (results[i] == UpsertResult.Self)
                 OnEntryWithLocalId(entry, now);
         }
-        // The sync sampling rate depends on the catalog size, which is known only after all upserts.
+        // In a large network, only a random sample of peers is synced. The sampling rate depends on the catalog size, so update the size
+        // before scheduling syncs.
         _syncs.CatalogSize = _catalog.Count;
         for (var i = 0; i < entries.Count; i++)
         {
@@ -221,7 +227,7 @@ internal sealed partial class DiscoveryCore
         _announce?.HandleTimeout(now, _joinable);
     }
 
-    /// <summary>Stops announcing. Returns the number of neighbors that would receive a departure.</summary>
+    /// <summary>Stops announcing. Returns the number of gossip neighbors to send a leave notification to.</summary>
     public int Leave()
     {
         _hasLeft = true;
@@ -257,7 +263,7 @@ internal sealed partial class DiscoveryCore
         OnLearned(id, now);
     }
 
-    /// <summary>Handles a connection that was lost without a close. The peer may have restarted with an empty catalog.</summary>
+    /// <summary>Handles a connection that was lost without a graceful close. The peer may have restarted with an empty catalog.</summary>
     public void OnConnectionLost(PeerId id, DiscoveryTime now)
     {
         using var input = Begin(now);
@@ -282,15 +288,19 @@ internal sealed partial class DiscoveryCore
             _syncs.OnInboundFailed(id);
     }
 
-    /// <summary>Starts or joins a sync for a caller. Returns null if the caller must wait for a slot.</summary>
+    /// <summary>
+    /// Handles an explicit sync request by starting a sync or sharing a running sync. Returns null if the caller must wait for a running
+    /// sync to finish.
+    /// </summary>
     public SyncStart? RequestSync(PeerId id) => _syncs.Request(id);
 
     /// <summary>Called just before a sync sends its snapshot.</summary>
     public void OnSnapshotSent(long syncId) => _syncs.OnSnapshotSent(syncId);
 
     /// <summary>
-    /// Whether to defer the first sync with a bootstrap peer. If that peer starts late, all nodes are retrying it, but about 32 syncs
-    /// suffice and gossip does the rest. A node whose entry is not announced by gossip never defers.
+    /// Whether to postpone the first sync with a bootstrap peer. A bootstrap peer that starts late would otherwise receive syncs from all
+    /// nodes. About 32 randomly selected nodes are enough, because gossip spreads the remaining entries. A node never postpones the sync if
+    /// gossip cannot deliver its own entry.
     /// </summary>
     public bool IsDeferred(long syncId) =>
         _announce is { IsIsolated: false, IsOversized: false } && _syncs.IsFirstBootstrapSync(syncId) && !_syncs.IsRandomlySelected();
@@ -317,7 +327,7 @@ internal sealed partial class DiscoveryCore
         _prober.OnProbeFinished(id);
     }
 
-    /// <summary>When <see cref="HandleTimeout"/> is to be called, as a delay from now; null for never.</summary>
+    /// <summary>Returns the delay until <see cref="HandleTimeout"/> must be called, or null if no timer is pending.</summary>
     public TimeSpan? NextTimeout(DiscoveryTime now)
     {
         TimeSpan? next = _online && !_hasLeft ? _clock.Next - now.Monotonic : null;
@@ -329,7 +339,7 @@ internal sealed partial class DiscoveryCore
             next = Min(next, look - now.Monotonic);
         if (_catalog.EarliestExpiryMs != long.MaxValue)
         {
-            // Fresh up to and including the expiry, hence gone one millisecond later.
+            // An entry is still valid at its expiry time, so purge it one millisecond later.
             var delayMs = Saturating.Add(Saturating.Subtract(_catalog.EarliestExpiryMs, now.WallMs), 1);
             next = Min(next, TimeSpan.FromMilliseconds(Math.Min(delayMs, (long)TimeSpan.FromDays(1).TotalMilliseconds)));
         }
@@ -340,7 +350,10 @@ internal sealed partial class DiscoveryCore
         return next < TimeSpan.Zero ? TimeSpan.Zero : next;
     }
 
-    /// <summary>Call this before every input, so that timestamps recorded after a clock jump are not shifted with the earlier ones.</summary>
+    /// <summary>
+    /// Detects a wall clock jump and adjusts the stored timestamps. Call this before every input. Otherwise timestamps recorded after the
+    /// jump would be adjusted too.
+    /// </summary>
     public void DetectClockJump(DiscoveryTime now)
     {
         if (_wallClock.Detect(now) is var jump && jump != TimeSpan.Zero)
@@ -359,17 +372,19 @@ internal sealed partial class DiscoveryCore
     }
 
     /// <summary>
-    /// Rebroadcasts the entries that a sync added to a mostly complete catalog. Gossip missed them, for example because they were announced
-    /// before two partitions merged. The bytes equal the original announcement, so nodes that have seen it drop the duplicate.
+    /// Rebroadcasts entries that this node learned from a sync although gossip should have delivered them. This happens, for example, if
+    /// they were announced during a network partition. The bytes are identical to the original announcement, so nodes that have already
+    /// seen it drop the duplicate.
     /// </summary>
     private void ForwardMissedEntries(
         IReadOnlyList<SignedPeerEntry> entries, UpsertResult[] results, int countBefore, DiscoveryTime now)
     {
         if (_catalog.Count - countBefore > countBefore)
-            return; // the catalog more than doubled, so this node is the one that is new
+            return; // the catalog more than doubled, so this node has just joined and the other nodes know these entries
         for (var i = 0; i < results.Length; i++)
         {
-            // Receivers would reject older entries as stale, and their owners will announce new versions soon.
+            // Forward only recent entries. Receivers would reject older entries as stale, and those peers will announce new versions soon
+            // anyway.
             if (results[i] == UpsertResult.New
                 && Saturating.IsWithin(entries[i].Version.Update, now.WallMs, _options.MaxAnnouncedAgeMs))
                 Effects.Forwarded.Add(entries[i]);

@@ -9,10 +9,10 @@ namespace Mosaik.Discovery.Protocol;
 /// <summary>The actions that a <see cref="DiscoveryCore"/> requests after an input. The driver performs and clears them.</summary>
 internal sealed class DiscoveryEffects
 {
-    /// <summary>Changes of the catalog, in order; the published state contains them.</summary>
+    /// <summary>The catalog changes, in order. The published catalog snapshot already includes them.</summary>
     public List<PeerChange> Changes { get; } = [];
 
-    /// <summary>Whether a new state was published.</summary>
+    /// <summary>Whether a new catalog snapshot was published.</summary>
     public bool Published { get; set; }
 
     /// <summary>Peers whose smoothed round-trip time has changed.</summary>
@@ -24,7 +24,7 @@ internal sealed class DiscoveryEffects
     /// <summary>Background syncs to start.</summary>
     public List<SyncStart> Syncs { get; } = [];
 
-    /// <summary>The peers whose round-trip time to measure.</summary>
+    /// <summary>The peers whose round-trip time must be measured.</summary>
     public List<PeerId> Probes { get; } = [];
 
     /// <summary>The peers to ping over a new connection, even if a connection exists.</summary>
@@ -33,25 +33,27 @@ internal sealed class DiscoveryEffects
     /// <summary>Whether to broadcast the last published local entry.</summary>
     public bool Announce { get; set; }
 
-    /// <summary>Other peers' entries that gossip missed, to rebroadcast unchanged.</summary>
+    /// <summary>Other peers' entries to rebroadcast unchanged, because gossip failed to deliver them.</summary>
     public List<SignedPeerEntry> Forwarded { get; } = [];
 
-    /// <summary>The peers to join through gossip.</summary>
+    /// <summary>The peers to ask to become gossip neighbors.</summary>
     public List<PeerId> Joins { get; } = [];
 
-    /// <summary>The peers whose pending joins to cancel. Apply this before <see cref="Joins"/>.</summary>
+    /// <summary>The peers whose pending join requests must be canceled. Process this list before <see cref="Joins"/>.</summary>
     public List<PeerId> Withdrawn { get; } = [];
 
     /// <summary>Whether to sign a new version of the local entry.</summary>
     public bool Restamp { get; set; }
 
-    /// <summary>The size of a detected wall clock jump. The local entry's version must restart at the current time.</summary>
+    /// <summary>
+    /// The size of a detected wall clock jump, if any. The driver must then reset the local entry's version to the current time.
+    /// </summary>
     public TimeSpan? ClockJump { get; set; }
 
     /// <summary>The addresses to probe for another process with this node's id.</summary>
     public ImmutableArray<TransportAddress>? ProbeDuplicateAt { get; set; }
 
-    /// <summary>The result of the latest such probe.</summary>
+    /// <summary>The result of the probe that <see cref="ProbeDuplicateAt"/> requested.</summary>
     public DuplicateProbeResult? DuplicateNode { get; set; }
 
     /// <summary>The upsert results, for metrics.</summary>

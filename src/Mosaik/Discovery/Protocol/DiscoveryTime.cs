@@ -2,7 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Discovery.Protocol;
 
-/// <summary>Both clocks, read together: the wall clock for versions, monotonic time for intervals.</summary>
+/// <summary>
+/// The current time according to two clocks. The wall clock is used for peer entry versions, and the monotonic clock for intervals.
+/// </summary>
 /// <param name="WallMs">Milliseconds since the Unix epoch.</param>
 /// <param name="Monotonic">Monotonic time.</param>
 [StructLayout(LayoutKind.Auto)]

@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Discovery.Protocol;
 
-/// <summary>An exponentially weighted round-trip time estimate in nanoseconds, with α = 1/8 and β = 1/4. Each term is truncated.</summary>
+/// <summary>
+/// An exponentially weighted moving average of the round-trip time, in nanoseconds. A new sample has a weight of 1/8 in the average and 1/4
+/// in the deviation. The calculation uses truncating integer division.
+/// </summary>
 /// <param name="SmoothedNs">The smoothed time.</param>
 /// <param name="VarianceNs">The smoothed deviation.</param>
 [StructLayout(LayoutKind.Auto)]
@@ -13,7 +16,7 @@ internal readonly record struct RttEstimate(long SmoothedNs, long VarianceNs)
     /// <summary>The estimate after the first sample.</summary>
     public static RttEstimate First(long sampleNs) => new(sampleNs, sampleNs / 2);
 
-    /// <summary>The estimate after another sample. The deviation is taken from the old smoothed time.</summary>
+    /// <summary>Returns the estimate after another sample. The sample's deviation is measured against the previous average.</summary>
     public RttEstimate Next(long sampleNs)
     {
         var difference = Math.Abs(SmoothedNs - sampleNs);

@@ -6,8 +6,8 @@ namespace Mosaik.Discovery.Protocol;
 
 /// <summary>Schedules RTT probes for peers without a recent sample. At most 8 probes run concurrently.</summary>
 /// <remarks>
-/// Each round assigns those peers random times within the interval. A probe is skipped if a sample arrives first. A failed probe is retried
-/// in the next round and has no other effect.
+/// At the start of each probe interval, every peer that needs a probe is assigned a random time within the interval. The probe is skipped
+/// if a sample arrives before that time. A failed probe is retried in the next interval and has no other effect.
 /// </remarks>
 internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
 {
@@ -33,8 +33,8 @@ internal sealed class RttProber(DiscoveryOptions options, RandomSource random)
 
     /// <summary>Collects the peers to ping now.</summary>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="freshSigned">Returns the peers with fresh signed entries, sorted by id.</param>
-    /// <param name="isFresh">Returns whether a peer's entry is still fresh.</param>
+    /// <param name="freshSigned">Returns the peers that have unexpired signed entries, sorted by id.</param>
+    /// <param name="isFresh">Returns true if a peer's entry has not expired.</param>
     /// <param name="probes">Receives the peers.</param>
     public void TakeDue(
         TimeSpan now, Func<IEnumerable<PeerId>> freshSigned, Predicate<PeerId> isFresh, List<PeerId> probes)

@@ -6,7 +6,7 @@ internal static class Saturating
     public static long Add(long x, long y)
     {
         var sum = unchecked(x + y);
-        // Overflow happened exactly when both operands have a sign that the sum does not have.
+        // The addition overflowed if and only if the sign of the sum differs from the signs of both operands.
         return ((x ^ sum) & (y ^ sum)) < 0 ? (x < 0 ? long.MinValue : long.MaxValue) : sum;
     }
 

@@ -1,16 +1,14 @@
 namespace Mosaik.Discovery.Protocol;
 
-/// <summary>
-/// Detects wall clock jumps by tracking the offset from monotonic time. Ordinary drift between two checks stays within the tolerance.
-/// </summary>
+/// <summary>Detects wall clock jumps by watching for changes in the offset between the wall clock and the monotonic clock.</summary>
 internal sealed class WallClockJumpDetector
 {
-    /// <summary>Smaller steps do no harm.</summary>
+    /// <summary>Offset changes up to this size are ignored. They are harmless, and include normal clock drift.</summary>
     public static readonly TimeSpan Tolerance = TimeSpan.FromSeconds(5);
 
     private TimeSpan? _offset;
 
-    /// <summary>Compares the offset with that of the previous call.</summary>
+    /// <summary>Checks whether the wall clock has jumped since the previous call.</summary>
     /// <returns>The size of the jump, or zero if there was none.</returns>
     public TimeSpan Detect(DiscoveryTime now)
     {

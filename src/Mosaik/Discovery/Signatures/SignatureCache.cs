@@ -5,8 +5,8 @@ namespace Mosaik.Discovery.Signatures;
 
 /// <summary>An LRU cache of successfully verified (key, digest, signature) triples. Failures are not cached.</summary>
 /// <remarks>
-/// Verification is a pure function, so all nodes in a process share one cache. They also share the immutable verified entries, to which the
-/// cache holds only weak references. Thread-safe.
+/// Verification results do not depend on the node, so all nodes in a process share one cache. The cache also holds weak references to the
+/// verified peer entries, so that those nodes can share the immutable entry objects. Thread-safe.
 /// </remarks>
 internal sealed class SignatureCache
 {
@@ -52,7 +52,10 @@ internal sealed class SignatureCache
         }
     }
 
-    /// <summary>Returns the verified entry with exactly these bytes (including the signature), or null if none is cached and alive.</summary>
+    /// <summary>
+    /// Returns the verified entry with exactly these bytes (including the signature). Returns null if it is not cached or has been
+    /// garbage-collected.
+    /// </summary>
     public SignedPeerEntry? FindEntry(Signature signature, ReadOnlySpan<byte> bytes)
     {
         lock (_lock)
@@ -104,7 +107,7 @@ internal sealed class SignatureCache
         public WeakReference<SignedPeerEntry>? Entry { get; set; }
     }
 
-    // The hash is keyed per process, so that nobody can craft signatures that share a bucket.
+    // Hash codes are randomized per process, so an attacker cannot craft signatures that collide in the dictionary.
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Triple(PeerId Key, UniqueId Digest, Signature Signature);
 }

@@ -5,20 +5,20 @@ using Mosaik.Quic.Crypto;
 namespace Mosaik.Discovery.Signatures;
 
 /// <summary>
-/// Strict Ed25519 verification with a cache. The same entry arrives from many neighbors, and verification is a node's most expensive
-/// operation in steady state. Thread-safe.
+/// Verifies Ed25519 signatures strictly, and caches the results. Caching matters because the same peer entry arrives from many neighbors,
+/// and verification is a node's most expensive operation in steady state. Thread-safe.
 /// </summary>
 internal sealed class SignatureVerifier(SignatureCache cache)
 {
     private long _requested;
 
-    /// <summary>For callers that belong to no network.</summary>
+    /// <summary>The verifier for code that is not associated with a node.</summary>
     public static SignatureVerifier Shared { get; } = new(SignatureCache.Shared);
 
     /// <summary>The number of verifications requested, including cache hits.</summary>
     public long Requested => Volatile.Read(ref _requested);
 
-    /// <summary>Finds a live entry that this process has already verified from the same bytes.</summary>
+    /// <summary>Looks for an entry with identical bytes that this process has already verified and that is still in memory.</summary>
     public bool TryGetVerified(Signature signature, ReadOnlySpan<byte> bytes, [NotNullWhen(true)] out SignedPeerEntry? entry)
     {
         entry = cache.FindEntry(signature, bytes);

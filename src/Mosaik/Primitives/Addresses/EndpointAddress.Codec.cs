@@ -32,7 +32,8 @@ public sealed partial class EndpointAddress
     internal void Write(ref PostcardWriter writer)
     {
         Id.CopyTo(writer.Take(PeerId.Length));
-        // The IPv6 scope id is not encoded, so skip addresses that differ only in it. They are adjacent in the sort order.
+        // Addresses that differ only in their IPv6 scope id have the same encoding, so write only the first. Such addresses are adjacent in
+        // the sort order.
         var count = 0;
         for (var i = 0; i < Addresses.Length; i++)
             count += IsSameOnWireAsPrevious(i) ? 0 : 1;
@@ -60,8 +61,8 @@ public sealed partial class EndpointAddress
     }
 
     /// <summary>
-    /// Reads the address set, and allocates address objects only if <paramref name="collected"/> is not null. A canonical reader also
-    /// requires strictly ascending order and canonical relay URLs.
+    /// Reads the address list into <paramref name="collected"/>. If that is null, only validates the list, without allocating address
+    /// objects. If the reader requires canonical form, the addresses must be in strictly ascending order and relay URLs must be canonical.
     /// </summary>
     internal static bool TryReadAddresses(scoped ref PostcardReader reader, List<TransportAddress>? collected)
     {

@@ -13,7 +13,7 @@ public sealed partial class EndpointAddress
     /// UDP address remains.
     /// </summary>
     /// <param name="id">The node.</param>
-    /// <param name="candidates">Home relay and local addresses.</param>
+    /// <param name="candidates">The node's relay and its local addresses.</param>
     /// <param name="keepLoopback">Whether the node is bound only to loopback.</param>
     /// <returns>The address to publish.</returns>
     internal static EndpointAddress Publishable(PeerId id, IEnumerable<TransportAddress> candidates, bool keepLoopback)
@@ -34,7 +34,8 @@ public sealed partial class EndpointAddress
     }
 
     /// <summary>
-    /// Reserves half of the slots for public and half for private addresses, because a peer on the same LAN may reach only a private one.
+    /// Selects the addresses to publish. Public and private addresses are each guaranteed half of the limit, because a peer on the same LAN
+    /// may be able to reach only a private address.
     /// </summary>
     private static IEnumerable<TransportAddress> Choose(TransportAddress.Ip[] addresses)
     {

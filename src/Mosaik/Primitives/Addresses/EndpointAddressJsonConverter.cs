@@ -98,7 +98,7 @@ internal sealed class EndpointAddressJsonConverter : JsonConverter<EndpointAddre
         }
         catch (FormatException)
         {
-            return null; // the caller reports the element
+            return null; // the caller throws a JsonException
         }
     }
 }

@@ -3,13 +3,14 @@ using System.Buffers;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Validates relay URLs from other implementations. It accepts any output of a WHATWG URL serializer, which is more than this library
-/// publishes. URLs that such a serializer would rewrite are rejected, because a Rust node re-encodes a peer entry before it verifies the
+/// Checks that a relay URL from another implementation is canonical, meaning that parsing and serializing it according to the WHATWG URL
+/// standard leaves it unchanged. Rust nodes re-encode a peer entry before they verify its signature, so any other URL would invalidate the
 /// signature.
 /// </summary>
 /// <remarks>
-/// The URL is reduced to the strict form of <see cref="RelayUrl"/>: user info, query and fragment are validated and removed, and characters
-/// that only the strict form rejects are replaced.
+/// <see cref="RelayUrl"/> accepts only the subset of canonical URLs that this library publishes. To reuse that check, this class validates
+/// and removes the user info, query and fragment. It then substitutes a placeholder for each character that is canonical but outside the
+/// subset.
 /// </remarks>
 internal static class ForeignRelayUrl
 {
@@ -49,7 +50,10 @@ internal static class ForeignRelayUrl
         return !part.ContainsAnyExceptInRange('!', '~') && !part.ContainsAny(escaped);
     }
 
-    /// <summary>Accepts a name, a password or both. A serializer never writes an empty password or empty user info.</summary>
+    /// <summary>
+    /// Whether the user info is canonical: a name, a password or both. A WHATWG serializer never writes an empty password or empty user
+    /// info.
+    /// </summary>
     private static bool IsUserInfo(ReadOnlySpan<char> user)
     {
         var colon = user.IndexOf(':');

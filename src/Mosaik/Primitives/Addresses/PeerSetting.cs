@@ -2,12 +2,18 @@ using System.Net;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Parses a configured seed node: <c>ID@HOST:PORT</c>, or <c>dns:HOST:PORT</c> for any node at the host's addresses.</summary>
+/// <summary>
+/// Parses the setting for a bootstrap peer. <c>ID@HOST:PORT</c> specifies a particular node, and <c>dns:HOST:PORT</c> specifies whichever
+/// nodes listen at the host's addresses.
+/// </summary>
 internal static class PeerSetting
 {
     private const string Prefix = "dns:";
 
-    /// <summary>Whether the string has the <c>dns:</c> prefix. <c>dns:7001</c> does not: it is a host named "dns" with a port.</summary>
+    /// <summary>
+    /// Whether the string has the <c>dns:</c> prefix. Returns false for a string such as <c>dns:7001</c>, which is a host named "dns"
+    /// followed by a port.
+    /// </summary>
     public static bool HasPrefix(string text) => SettingText.Trim(text) is var trimmed
         && trimmed.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase) && trimmed.AsSpan(Prefix.Length).ContainsAnyExceptInRange('0', '9');
 

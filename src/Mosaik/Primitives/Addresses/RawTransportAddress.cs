@@ -18,9 +18,9 @@ internal ref struct RawTransportAddress
     private const int Families = 2, Forms = 2;
 
     private uint _kind;
-    private uint _form; // IP: the address family; custom: inline (0) or heap (1)
+    private uint _form; // the address family of an IP address; for a custom address, 0 if inline and 1 if length-prefixed
     private ulong _transport;
-    private int _number; // IP: the port; inline custom: the data length
+    private int _number; // the port of an IP address, or the data length of an inline custom address
     private ReadOnlySpan<byte> _bytes;
 
     /// <summary>Reads one address, validating only its lengths and variant tags.</summary>

@@ -7,8 +7,8 @@ using System.Text;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Checks the canonical form of relay URLs (docs/protocol/links.md#addresses). It accepts an easily validated subset of the URLs that a
-/// WHATWG serializer leaves unchanged, and treats all others as non-canonical.
+/// Checks whether relay URLs are in canonical form (docs/protocol/links.md#addresses). A URL is canonical if normalization according to the
+/// WHATWG URL standard leaves it unchanged. For simplicity, this class accepts only a subset of those URLs.
 /// </summary>
 internal static class RelayUrl
 {
@@ -75,7 +75,10 @@ internal static class RelayUrl
         return !IsNumeric(last) || (!trailingDot && IsIPv4(host));
     }
 
-    /// <summary>A numeric last label makes a URL parser read the whole host as an IPv4 address.</summary>
+    /// <summary>
+    /// Whether a label is a decimal or hexadecimal number. If a host's last label is a number, URL parsers treat the host as an IPv4
+    /// address.
+    /// </summary>
     private static bool IsNumeric(ReadOnlySpan<char> label) =>
         !label.ContainsAnyExceptInRange('0', '9')
         || (label.StartsWith("0x") && !label[2..].ContainsAnyExcept(HexDigits));
@@ -94,8 +97,8 @@ internal static class RelayUrl
     }
 
     /// <summary>
-    /// Whether a Punycode label round-trips and decodes only to characters that IDNA neither maps nor rejects: lowercase or caseless
-    /// letters, marks, digits and hyphens. This is stricter than UTS 46, whose tables .NET does not include.
+    /// Whether IDNA normalization leaves a Punycode label unchanged. The label must round-trip, and may contain only lowercase or caseless
+    /// letters, marks, digits and hyphens. This rule is stricter than UTS 46, because .NET does not include the UTS 46 tables.
     /// </summary>
     private static bool SurvivesIdna(ReadOnlySpan<char> label)
     {

@@ -6,7 +6,7 @@ namespace Mosaik.Primitives;
 
 /// <summary>
 /// Formats an IPv6 address according to RFC 5952, using only hexadecimal groups as URL serializers do. <see cref="IPAddress.ToString()"/>
-/// uses embedded IPv4 notation for some ranges.
+/// is unsuitable, because it uses embedded IPv4 notation for some ranges.
 /// </summary>
 internal static class Rfc5952
 {

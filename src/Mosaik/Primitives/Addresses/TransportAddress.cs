@@ -109,15 +109,15 @@ public abstract record TransportAddress
     }
 
     /// <summary>
-    /// An address of a transport that only other implementations support. This node stores and forwards such addresses,
-    /// but never connects to them or publishes one of its own.
+    /// An address for a transport that only other implementations support. This node stores and forwards its peers' custom addresses, but
+    /// never connects to them and has none itself.
     /// </summary>
     public sealed record Custom : TransportAddress
     {
-        /// <summary>Bytes that the inline form reserves on the wire.</summary>
+        /// <summary>The size of the fixed-length ("inline") wire encoding that is used for short addresses, in bytes.</summary>
         internal const int InlineCapacity = 30;
 
-        // The inline form keeps all 30 bytes, including unused ones, so that it re-encodes identically.
+        // For an inline address, this includes the unused padding bytes, so that re-encoding produces identical output.
         private readonly byte[] _raw;
         private readonly int _size;
 

@@ -6,7 +6,8 @@ using System.Text.Json.Serialization.Metadata;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Selects the members of a type that <see cref="RoundTrip"/> compares: the serialized or public ones, unless they are ignored or computed.
+/// Selects the properties and fields that <see cref="RoundTrip"/> compares between an object and its deserialized copy, in order to detect
+/// data loss. Serialized and public members that store a value are compared, unless the application has marked them as ignored.
 /// </summary>
 internal sealed class ComparedMembers
 {
@@ -14,7 +15,7 @@ internal sealed class ComparedMembers
     private const string Include = "Give the member a public setter, or make the serializer include or ignore it";
 
     /// <param name="type">The type.</param>
-    /// <param name="contract">Its JSON contract; null for a serializer that does not reveal one.</param>
+    /// <param name="contract">The type's System.Text.Json metadata, or null if another serializer is used.</param>
     public ComparedMembers(Type type, JsonTypeInfo? contract)
     {
         var (isFramework, isCollection) = (MemberStorage.IsFramework(type), type.IsAssignableTo(typeof(IEnumerable)));
@@ -24,7 +25,7 @@ internal sealed class ComparedMembers
         var stored = publicMembers.Where(static member => !MemberStorage.IsIgnored(member) && MemberStorage.IsStored(member));
         if (isCollection)
         {
-            // Other properties, such as a capacity, describe how the elements are held.
+            // For a collection, compare only fields and auto-properties. Other properties, such as Capacity, are implementation details.
             Stored = [.. stored.Where(static member => member is not PropertyInfo property || MemberStorage.IsAutomatic(property))
                 .Select(static member => Of(member, $"Only the elements of a collection are serialized. Move the member to a type that contains the collection, {Omit}"))];
             return;
@@ -38,7 +39,8 @@ internal sealed class ComparedMembers
             .Select(static field => Of(field, $"Expose the field as a property, mark it with [JsonInclude], {Omit}"))];
         if (contract is null)
         {
-            // Only scalar computed properties are compared, because others could return new objects indefinitely.
+            // Compare computed properties only if they are scalars. An object-valued property could return a new object on every call,
+            // which would make the comparison recurse indefinitely.
             var scalars = publicMembers.Where(static member => member is PropertyInfo property && Type.GetTypeCode(property.PropertyType) != TypeCode.Object && !MemberStorage.IsIgnored(member));
             Stored = [.. stored.Where(static member => member is PropertyInfo { CanWrite: true } || !MemberStorage.IsIgnored(MemberStorage.FieldOf(member) ?? member))
                 .Select(static member => Of(member, Include))];
@@ -55,8 +57,9 @@ internal sealed class ComparedMembers
             .. omitted.Select(static field => Of(field, $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {Omit}")),
         ];
 
-        // Private fields are invisible under Native AOT, so any getter may expose one. Skip types with ignored members, which it may expose
-        // instead.
+        // Compare computed properties if they may expose a private field. Under Native AOT, private fields cannot be inspected, so assume
+        // that they exist. The exception is a type with ignored members, because its computed properties may depend on those members and
+        // differ legitimately.
         if (Hidden.Length > 0 || (!RuntimeFeature.IsDynamicCodeSupported && !properties.Any(contract.Ignores)))
             Computed = [.. written[false].Where(property => !ReadsIgnoredMember(property.AttributeProvider)).Select(static property => Of(property, isRead: false))];
 
@@ -65,12 +68,14 @@ internal sealed class ComparedMembers
             MemberStorage.IsIgnored(other) && MemberStorage.IsStored(other) && MemberStorage.Uses((member as PropertyInfo)?.GetMethod, other));
     }
 
-    /// <summary>Whether values are compared as a whole.</summary>
+    /// <summary>Whether values of the type are compared as a unit instead of member by member.</summary>
     public bool IsOpaque { get; }
 
     public Member[] Stored { get; }
 
-    /// <summary>The private fields that no member returns. They may be caches, so a difference alone proves no loss.</summary>
+    /// <summary>
+    /// The private fields that no property exposes directly. Such a field may be a cache, so a difference alone does not prove data loss.
+    /// </summary>
     public Member[] Hidden { get; } = [];
 
     /// <summary>The computed properties that may depend on hidden fields.</summary>
@@ -86,7 +91,7 @@ internal sealed class ComparedMembers
         }
         catch (TargetInvocationException error)
         {
-            return error.InnerException?.GetType(); // a getter that the serializer never calls may throw, and must then do so on both objects
+            return error.InnerException?.GetType(); // a getter may throw, provided that it throws the same exception type for the copy
         }
     }, null, fix);
 
@@ -99,7 +104,8 @@ internal sealed class ComparedMembers
                 $"Give the member a public set or init accessor and a type that can be deserialized, {Omit}");
         }
 
-        // A converter or a filter on a property is the application's decision about what to keep.
+        // If the property has a custom converter or a ShouldSerialize filter, the application omits data on purpose. Do not report that as
+        // a loss.
         return new(NameOf(property), property.CustomConverter is null ? get : static _ => null, property.Contract(),
             $"Make the constructor and the setter keep the value, write it even if it is null or the default, {Omit}")
         {
@@ -115,7 +121,7 @@ internal sealed class ComparedMembers
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            return null; // the getter may need a member that the copy lacks, which the comparison reports unless that member is ignored
+            return null; // the getter may depend on a lost or ignored member; a lost member is reported separately
         }
     }
 

@@ -37,26 +37,30 @@ public abstract class DatumFormat
     public static DatumFormat Postcard { get; } = new PostcardFormat();
 
     /// <summary>
-    /// Identifies the format. For every format except postcard, this name replaces the name of the value type in the identity of a
-    /// collection or cache. Formats with the same name must be able to read each other's bytes.
+    /// The name that identifies the format. Unless the format is postcard, the id of a collection or cache is derived from this name
+    /// instead of from the value type's name. Formats with the same name must be able to read each other's bytes.
     /// </summary>
     public string Name { get; }
 
     /// <summary>Whether this is <see cref="Postcard"/>.</summary>
     internal bool IsPostcard => this is PostcardFormat;
 
-    /// <summary>The text that stands for the value type in labels and signatures; null for postcard, which uses the type's wire name.</summary>
+    /// <summary>
+    /// The string that is used instead of the value type's name when ids and labels are built. Null for postcard, which uses the type's
+    /// wire name.
+    /// </summary>
     internal string? WireName => IsPostcard ? null : $"format::{Name}";
 
     /// <summary>
-    /// JSON through System.Text.Json, with its default options plus <see cref="JsonSerializerOptions.IncludeFields"/>, so that tuples keep
-    /// their items. Members without a public setter are restored too. Enums are written as numbers, and read from numbers or names. It uses reflection; a trimmed or Native AOT application
-    /// must pass a <see cref="JsonSerializerContext"/> instead.
+    /// Returns a JSON format that uses System.Text.Json. It uses the default options plus
+    /// <see cref="JsonSerializerOptions.IncludeFields"/>, so that tuple items are serialized. Properties without a public setter are also
+    /// deserialized. Enums are written as numbers, and read from numbers or names. This overload uses reflection, so a trimmed or Native
+    /// AOT application must pass a <see cref="JsonSerializerContext"/> instead.
     /// </summary>
     /// <returns>The format, whose name is <c>json</c>.</returns>
     public static DatumFormat Json() => JsonFormat.Default;
 
-    /// <summary>JSON through System.Text.Json, with the given options.</summary>
+    /// <summary>Returns a JSON format that uses System.Text.Json with the given options.</summary>
     /// <param name="options">The options. They must not be changed afterwards.</param>
     /// <returns>The format, whose name is <c>json</c>.</returns>
     public static DatumFormat Json(JsonSerializerOptions options)
@@ -65,7 +69,7 @@ public abstract class DatumFormat
         return new JsonFormat(options);
     }
 
-    /// <summary>JSON through a source-generated context, which needs no reflection.</summary>
+    /// <summary>Returns a JSON format that uses a source-generated System.Text.Json context, and therefore needs no reflection.</summary>
     /// <param name="context">The context. It must list every type that is used with the format.</param>
     /// <returns>The format, whose name is <c>json</c>.</returns>
     public static DatumFormat Json(JsonSerializerContext context)
@@ -74,7 +78,7 @@ public abstract class DatumFormat
         return new JsonFormat(context.Options);
     }
 
-    /// <summary>A format that consists of one codec, and therefore supports one type.</summary>
+    /// <summary>Creates a format from a single codec. The format supports only that codec's type.</summary>
     /// <param name="name">The value of <see cref="Name"/>, such as <c>protobuf</c>.</param>
     /// <param name="codec">The codec.</param>
     /// <typeparam name="T">The type that the codec encodes.</typeparam>

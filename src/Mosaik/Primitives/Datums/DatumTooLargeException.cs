@@ -6,7 +6,7 @@ public sealed class DatumTooLargeException : MosaikException
     /// <param name="size">Encoded size.</param>
     /// <param name="limit">Largest size allowed.</param>
     /// <param name="setting">The option that sets the limit, or null for the fixed message size limit.</param>
-    /// <param name="qualifier">Precedes the size in the message.</param>
+    /// <param name="qualifier">Text to insert before the size in the exception message, such as "at least ".</param>
     internal DatumTooLargeException(int size, int limit, string? setting = "MaxDatumBytes", string qualifier = "")
         : base(setting is null
             ? $"The encoded value is {qualifier}{size} bytes, but a message is limited to {limit}. Send smaller values."

@@ -6,8 +6,9 @@ using System.Text.Json.Serialization.Metadata;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Writes enums as numbers, as System.Text.Json does by default, and reads both numbers and names. Names come from the CLI, and from a
-/// release that has switched to <see cref="JsonStringEnumConverter"/>. Writing names would break the nodes that read only numbers.
+/// A JSON converter that writes enums as numbers, like the System.Text.Json default, but reads both numbers and names. Names must be
+/// readable because the CLI writes them, and so does an application release that uses <see cref="JsonStringEnumConverter"/>. This converter
+/// never writes names, because some nodes can read only numbers.
 /// </summary>
 [RequiresDynamicCode("It creates a converter for each enum type.")]
 internal sealed class EnumNameReading : JsonConverterFactory

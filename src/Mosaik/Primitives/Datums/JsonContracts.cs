@@ -5,10 +5,15 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Inspects System.Text.Json contracts to determine how a type or property is serialized.</summary>
+/// <summary>
+/// Extension methods that inspect System.Text.Json contracts (<see cref="JsonTypeInfo"/>) to determine how a type or property is
+/// serialized.
+/// </summary>
 internal static class JsonContracts
 {
-    /// <summary>The contract of a type, or of the underlying type of a nullable; null if there is none.</summary>
+    /// <summary>
+    /// Returns the contract for a type, or null if there is none. For a nullable value type, returns the underlying type's contract.
+    /// </summary>
     public static JsonTypeInfo? ContractOf(this JsonSerializerOptions options, Type? type) =>
         type is null || !options.TryGetTypeInfo(type, out var contract) ? null
         : Nullable.GetUnderlyingType(type) is { } inner && !contract.HasCustomConverter() ? options.ContractOf(inner)
@@ -21,10 +26,13 @@ internal static class JsonContracts
 
     public static bool HasCustomConverter(this JsonTypeInfo type) => type.Converter.GetType().Assembly != typeof(JsonSerializer).Assembly;
 
-    /// <summary>Whether the contract lists JSON properties. An F# option's contract has the kind Object, but only wraps another type.</summary>
+    /// <summary>
+    /// Whether the type is serialized as a JSON object with properties. F# options are excluded: their contract has the kind Object, but
+    /// they only wrap another type.
+    /// </summary>
     public static bool HasProperties(this JsonTypeInfo type) => type is { Kind: JsonTypeInfoKind.Object, ElementType: null };
 
-    /// <summary>Whether deserialization uses the JSON value of a property.</summary>
+    /// <summary>Whether the serializer deserializes the property, as opposed to only writing it.</summary>
     public static bool Reads(this JsonTypeInfo type, JsonPropertyInfo property) => property.Set is not null || property.AssociatedParameter is not null
         || ((property.ObjectCreationHandling ?? type.PreferredPropertyObjectCreationHandling ?? type.Options.PreferredObjectCreationHandling) == JsonObjectCreationHandling.Populate
             && property.Get is not null && !property.PropertyType.IsValueType && property.PropertyType != typeof(string));
@@ -44,24 +52,29 @@ internal static class JsonContracts
     public static JsonIgnoreCondition? IgnoreCondition(this JsonPropertyInfo property) =>
         (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>(inherit: false)?.Condition;
 
-    /// <summary>The property that a JSON name refers to; null if the type neither writes nor reads it.</summary>
+    /// <summary>Finds the property with the given JSON name. Returns null if no such property is serialized or deserialized.</summary>
     public static JsonPropertyInfo? Find(this JsonTypeInfo type, string name) =>
         type.Properties.FirstOrDefault(property => type.Names().Equals(property.Name, name) && !property.IsExtensionData && (property.Get is not null || property.Set is not null));
 
-    /// <summary>How the names in a JSON object are compared. The keys of a dictionary are always case-sensitive.</summary>
+    /// <summary>Returns the comparer for the type's JSON property names. Dictionary keys are always case-sensitive.</summary>
     public static StringComparer Names(this JsonTypeInfo? type) =>
         type is { Kind: JsonTypeInfoKind.Object, Options.PropertyNameCaseInsensitive: true } ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal;
 
-    /// <summary>The contract of the derived type that a JSON value names, or else the given contract.</summary>
+    /// <summary>
+    /// Returns the contract of the derived type that the value's type discriminator selects. Returns <paramref name="type"/> if there is no
+    /// matching discriminator.
+    /// </summary>
     public static JsonTypeInfo CaseOf(this JsonTypeInfo type, JsonElement value) =>
         type.PolymorphismOptions is { } cases && value.ValueKind == JsonValueKind.Object && value.TryGetProperty(cases.TypeDiscriminatorPropertyName, out var name)
             ? type.Options.ContractOf(cases.DerivedTypes.FirstOrDefault(derived => FormattableString.Invariant($"{derived.TypeDiscriminator}") == name.ToString()).DerivedType) ?? type
             : type;
 
-    /// <summary>Whether the serializer can create a type and everything that it reads into it.</summary>
+    /// <summary>
+    /// Whether the serializer can instantiate the type and, recursively, the types of all its deserialized properties and elements.
+    /// </summary>
     public static bool IsReadable(this JsonTypeInfo type) => IsReadable(type, []);
 
-    /// <summary>Whether two objects have the same JSON.</summary>
+    /// <summary>Whether two objects serialize to equivalent JSON.</summary>
     public static bool WritesSame(this JsonTypeInfo type, object? one, object? other) =>
         JsonElement.DeepEquals(JsonSerializer.SerializeToElement(one, type), JsonSerializer.SerializeToElement(other, type));
 
@@ -85,7 +98,7 @@ internal static class JsonContracts
         }
         catch (NotSupportedException)
         {
-            return false; // a contract does not reveal in any other way whether its collection can be created
+            return false; // a trial deserialization is the only way to find out whether a collection type can be instantiated
         }
     }
 }

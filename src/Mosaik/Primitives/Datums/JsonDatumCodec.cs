@@ -6,8 +6,11 @@ using System.Text.Json.Serialization.Metadata;
 namespace Mosaik.Primitives;
 
 /// <summary>Encodes each message as one UTF-8 JSON value.</summary>
-/// <param name="type">The contract of the type, with the user's options.</param>
-/// <param name="reading">The options for reading. Writing always uses the user's options, so that every version writes the same bytes.</param>
+/// <param name="type">The type's System.Text.Json metadata (its contract), created from the user's options.</param>
+/// <param name="reading">
+/// The options for deserialization: the user's options, extended to restore members that have no public setter. Serialization always uses
+/// the unmodified options, so that every library version writes the same bytes.
+/// </param>
 internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOptions reading) : IDatumCodec<T>
 {
     private readonly Lazy<bool> _isReadable = new(() => type.IsReadable());
@@ -15,19 +18,20 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <summary>The user's options.</summary>
     public JsonSerializerOptions Options => type.Options;
 
-    /// <summary>The contract with which values are read.</summary>
+    /// <summary>The contract that is used for deserialization.</summary>
     public JsonTypeInfo<T> Reader => field ??= (JsonTypeInfo<T>)reading.GetTypeInfo(typeof(T));
 
-    /// <summary>The reading contract, with a nullable value type unwrapped.</summary>
+    /// <summary>Like <see cref="Reader"/>, but for the underlying type if <typeparamref name="T"/> is a nullable value type.</summary>
     public JsonTypeInfo? Contract => field ??= reading.ContractOf(typeof(T));
 
-    /// <summary>A codec that does not use <see cref="JsonSetters"/>.</summary>
+    /// <summary>Returns a codec that does not restore members without a public setter (see <see cref="JsonSetters"/>).</summary>
     public JsonDatumCodec<T> WithoutSetters() => new(type, type.Options);
 
     /// <inheritdoc/>
     public void Encode(T datum, IBufferWriter<byte> writer)
     {
-        // A value that cannot be read back is still sent: the receiver may use another type, and reports its own decoding errors.
+        // Check that a round trip loses no data. If the value cannot be deserialized locally at all, send it anyway, because the receiver
+        // may use a different type. The receiver reports its own decoding errors.
         var bytes = Encode(datum);
         if (_isReadable.Value && TryDecode(bytes, out var copy))
             RoundTrip.Require(datum, copy, Contract);
@@ -40,10 +44,11 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <inheritdoc/>
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) => Decode(payload, out datum) is null;
 
-    /// <returns>Null on success; otherwise what the serializer, a converter or a constructor threw.</returns>
+    /// <returns>Null on success, or the exception that the serializer, a converter or a constructor threw.</returns>
     public Exception? Decode(ReadOnlySpan<byte> payload, out T datum)
     {
-        // A member without a public setter may have a converter that only writes. Such a value is read by the user's contract alone.
+        // Restoring a member without a public setter fails if the member's converter supports only writing. In that case, retry with the
+        // user's unmodified options, which skip the member.
         var error = Decode(payload, isRestoring: true, out datum);
         return error is NotImplementedException or NotSupportedException ? Decode(payload, isRestoring: false, out datum) : error;
     }

@@ -6,10 +6,11 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
-/// <summary>JSON through System.Text.Json.</summary>
+/// <summary>The JSON serialization format, implemented with System.Text.Json.</summary>
 internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("json")
 {
-    // Formats with the same options share their contracts, which are expensive to build.
+    // Maps the user's options to the derived options for deserialization. They are cached because their type metadata is expensive to
+    // build.
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> Readers = [];
 
     /// <summary>The format for callers that pass no options.</summary>
@@ -24,7 +25,7 @@ internal sealed class JsonFormat(JsonSerializerOptions options) : DatumFormat("j
     {
         try
         {
-            // JsonSerializer does the same with the options of its first call.
+            // Freeze the options, as JsonSerializer does when it first uses them.
             if (JsonSerializer.IsReflectionEnabledByDefault)
                 options.MakeReadOnly(populateMissingResolver: true);
             else if (options.TypeInfoResolver is not null)

@@ -11,8 +11,8 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Describes a JSON type in a layout (docs/protocol/layouts.md#json-values). Replicas use it to compare the numeric values of enums, and
-/// the CLI uses it to validate writes.
+/// Builds the <see cref="Layout"/> (schema description) of a type that is serialized as JSON (docs/protocol/layouts.md#json-values).
+/// Replicas use the layout to check that they agree on the numeric values of enums, and the CLI uses it to validate writes.
 /// </summary>
 internal sealed class JsonLayout
 {
@@ -25,7 +25,8 @@ internal sealed class JsonLayout
     public const int SkipsUnknown = 0, KeepsUnknown = 1, RejectsUnknown = 2;
 
     /// <summary>
-    /// The <see cref="LayoutNode.Size"/> of an enum that is written as names, or of a number that allows literals such as NaN.
+    /// The <see cref="LayoutNode.Size"/> value that marks an enum as serialized by name, or a number as allowing named literals such as
+    /// NaN.
     /// </summary>
     public const int UsesNames = 1;
 
@@ -35,14 +36,19 @@ internal sealed class JsonLayout
     private readonly Dictionary<(Type, bool), int> _indexes = [];
     private readonly Dictionary<int, int> _options = [];
 
-    /// <summary>Adds the role of a JSON type to the layout of the keys. The schema is left out if the result would be too large.</summary>
+    /// <summary>
+    /// Adds a description of a JSON value type to <paramref name="keys"/>, the layout of a collection's key type. The description is a
+    /// top-level item named <see cref="Role"/> that lists the type's enums and embeds its full schema. The full schema is omitted if the
+    /// result would exceed <paramref name="maxBytes"/>.
+    /// </summary>
     public static Layout? Extend(Layout? keys, JsonTypeInfo type, int maxBytes)
     {
         var builder = new JsonLayout();
         var root = builder.Add(type.Options.ContractOf(type.Type));
         var schema = new Layout([new(NodeKind.Roles, "", [new("value", root)], type.Options.MaxDepth), .. builder._nodes.Skip(1)]);
 
-        // The enums are the cases of a union, because every version of this library matches cases by their tags, and allows new ones.
+        // Represent the list of enums as a union, with one case per property path and the path's hash as the tag. Every version of this
+        // library compares union cases by tag and allows new cases, which is the check that the enums need.
         List<LayoutNode> nodes = [.. keys?.Nodes ?? [new(NodeKind.Roles, "", [])]];
         var paths = builder.Walk(root, "", []).Take(MaxPaths).Where(at => builder._nodes[at.Type] is { IsEnum: true, Size: not UsesNames }).ToArray();
         var enums = paths.Select(static at => at.Type).Distinct().ToList();
@@ -50,7 +56,7 @@ internal sealed class JsonLayout
             .Select(at => new LayoutMember(FormattableString.Invariant($"{at.Tag:x}"), nodes.Count + enums.IndexOf(at.Type), at.Tag)).ToImmutableArray();
         nodes.AddRange([.. enums.Select(index => builder._nodes[index]), new(NodeKind.Union, "enums", cases)]);
 
-        // The schema does not describe the metadata of preserved references.
+        // Omit the full schema if references are preserved, because it does not describe the $id and $ref properties.
         var hasReferences = type.Options.ReferenceHandler is { } handler && handler != ReferenceHandler.IgnoreCycles;
         return With(hasReferences ? null : schema.Encoded.ToArray()) ?? With(null) ?? keys;
 
@@ -59,7 +65,7 @@ internal sealed class JsonLayout
             && layout.Encoded.Length <= maxBytes && Layout.Decode(layout.Encoded.Span) is not null ? layout : null;
     }
 
-    /// <summary>The schema in a layout; null if it has none.</summary>
+    /// <summary>Extracts the full schema that <see cref="Extend"/> embedded in a layout. Returns null if there is none.</summary>
     public static Layout? SchemaOf(Layout? layout) =>
         layout?.FindRole(Role)?.Default is { } encoded && Layout.Decode(encoded) is { Roles.Length: 1 } schema ? schema : null;
 
@@ -73,11 +79,12 @@ internal sealed class JsonLayout
             (Name: name, Tag: number is ulong large ? large : (ulong)number.ToInt64(null), Json: JsonSerializer.SerializeToElement(Enum.ToObject(type.Type, number), type))).ToArray();
         var usesNames = Array.Exists(members, static member => member.Json.ValueKind == JsonValueKind.String);
 
-        // An alias such as Latest may move to another member, so a number is known by the name that is declared first.
+        // If several enum members have the same value, keep the one that is declared first. The others are aliases, such as Latest, whose
+        // value may change between releases.
         var declared = Array.ConvertAll(type.Type.GetFields(), static constant => constant.Name);
         members = [.. members.OrderBy(static member => member.Tag).ThenBy(member => Array.IndexOf(declared, member.Name)).DistinctBy(static member => member.Tag)];
 
-        // A combination such as All changes its number whenever a flag is added.
+        // For a numeric flags enum, omit combined members such as All, because their values change whenever a flag is added.
         return new(isFlags ? NodeKind.Flags : NodeKind.Enum, LayoutBuilder.NameOf(type.Type),
             [.. members.Where(member => usesNames || !isFlags || BitOperations.PopCount(member.Tag) <= 1)
                 .Select(member => new LayoutMember(usesNames ? member.Json.ToString() : member.Name, LayoutMember.NoType, member.Tag))],
@@ -88,7 +95,7 @@ internal sealed class JsonLayout
     {
         var node = _nodes[type];
         var members = node.IsEnum || outer.Contains(type) || outer.Count > MaxDepth ? []
-            : node.Kind == NodeKind.Map ? node.Members.Skip(1) // enum keys are written as names
+            : node.Kind == NodeKind.Map ? node.Members.Skip(1) // skip dictionary keys, because enum keys are serialized by name
             : node.Members.Where(member => node.Kind != NodeKind.Record || member.Tag != Computed);
         return members.SelectMany(member => Walk(member.Type, member.Name is "" ? path : $"{path}.{member.Name.ToUpperInvariant()}", outer.Add(type))).Prepend((path, type));
     }
@@ -100,7 +107,7 @@ internal sealed class JsonLayout
         if (_indexes.TryGetValue((type.Type, isCase), out var index))
             return index;
 
-        // Reserve the index first, because a recursive type's description refers to it.
+        // Reserve the node index before describing the type, because a recursive type refers to its own index.
         _indexes[(type.Type, isCase)] = index = _nodes.Count;
         _nodes.Add(_nodes[Opaque]);
         if (Describe(type, isCase) is { } node)
@@ -125,7 +132,8 @@ internal sealed class JsonLayout
             return null;
         if (type.PolymorphismOptions is { } cases && !isCase)
         {
-            // A case is named by the JSON of its discriminator. The base type has none.
+            // Name each derived type after its type discriminator, in JSON syntax. The base type has no discriminator and gets an empty
+            // name.
             var named = cases.DerivedTypes.Where(static derived => derived.TypeDiscriminator is not null).Select(static derived =>
                 (Name: derived.TypeDiscriminator is string text ? $"\"{text}\"" : FormattableString.Invariant($"{derived.TypeDiscriminator}"), Type: derived.DerivedType));
             return !type.HasProperties() ? null : new(NodeKind.Union, cases.TypeDiscriminatorPropertyName,

@@ -7,12 +7,18 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Restores the members that System.Text.Json writes but skips when it reads: those that store a value and have no public setter.</summary>
+/// <summary>
+/// Makes System.Text.Json deserialize properties and fields that store a value but have no public setter. By default, the serializer writes
+/// such members but skips them when reading, which loses their values.
+/// </summary>
 [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = MemberStorage.Trimmed)]
 [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = MemberStorage.Trimmed)]
 internal static class JsonSetters
 {
-    /// <summary>Returns a copy of read-only options that also reads those members.</summary>
+    /// <summary>
+    /// Returns a copy of <paramref name="options"/> that also deserializes members without a public setter. The original options must be
+    /// read-only.
+    /// </summary>
     public static JsonSerializerOptions AddTo(JsonSerializerOptions options)
     {
         var reading = new JsonSerializerOptions(options) { TypeInfoResolver = options.TypeInfoResolver?.WithAddedModifier(type => Add(type, options)) };
@@ -22,11 +28,12 @@ internal static class JsonSetters
 
     private static void Add(JsonTypeInfo type, JsonSerializerOptions original)
     {
-        // A callback rebuilds such members itself, and would add to the restored ones.
+        // Skip types with an OnDeserialized callback. The callback presumably rebuilds these members, so restoring them too could duplicate
+        // data.
         if (type.OnDeserialized is not null || type.Properties.All(type.Reads))
             return;
 
-        // A field that several members expose is assigned only once.
+        // Track the backing fields that already have a setter, so that a field exposed by several properties is assigned only once.
         var assigned = type.Properties.Where(type.Reads).Select(static property => MemberStorage.FieldOf(property.AttributeProvider as MemberInfo)).ToHashSet();
         foreach (var property in type.Properties)
         {
@@ -34,7 +41,7 @@ internal static class JsonSetters
                 || property.AttributeProvider is not MemberInfo member || MemberStorage.IsFramework(member.DeclaringType) || !MemberStorage.IsStored(member))
                 continue;
 
-            // Reading a member that cannot be created would make the whole stored value unreadable.
+            // Skip a member whose type cannot be deserialized. Trying to read it would make the whole object fail to deserialize.
             var contract = property.CustomConverter is null ? original.ContractOf(property.PropertyType) : null;
             var field = MemberStorage.FieldOf(member);
             if (contract?.IsReadable() == false || (field is not null && (!assigned.Add(field) || IsFilledBySetter(field))))
@@ -53,7 +60,8 @@ internal static class JsonSetters
     {
         var (type, isAssignable) = (field.FieldType, property.PropertyType.IsAssignableTo(field.FieldType));
 
-        // Nothing is read into a type such as BigInteger, so the constructor's value must not be replaced with an empty one.
+        // An opaque type, such as BigInteger, has no deserializable properties and is always read as an empty value. That empty value must
+        // not overwrite the value that the constructor assigned.
         var isOpaque = contract is { PolymorphismOptions: null } && contract.HasProperties() && !contract.Properties.Any(inner =>
             contract.Reads(inner) || (!MemberStorage.IsFramework(contract.Type) && MemberStorage.IsStored(inner.AttributeProvider as MemberInfo)));
         if (contract is null || (type.IsValueType && !isOpaque) || type == typeof(string))
@@ -65,7 +73,8 @@ internal static class JsonSetters
         var lists = MemberStorage.MembersOf(field.DeclaringType).OfType<FieldInfo>().Where(other => other != field && other.FieldType.IsAssignableTo(typeof(IEnumerable))).ToArray();
         return (owner, value) =>
         {
-            // The constructor's object is kept where possible, because JSON does not have its comparer, subscribers or identity.
+            // Prefer the instance that the constructor created over the deserialized instance. Replacing it would lose its comparer, event
+            // subscribers and reference identity, none of which are in the JSON.
             var initial = field.GetValue(owner);
             if (field.IsInitOnly && value is IEnumerable items && IsEmptyAndMutable(initial))
                 Fill(initial, items);
@@ -84,7 +93,7 @@ internal static class JsonSetters
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                return false; // a placeholder from the constructor may have getters that throw
+                return false; // the constructor's initial value may be a placeholder whose getters throw
             }
         }
 
@@ -107,7 +116,10 @@ internal static class JsonSetters
         }
     }
 
-    /// <summary>The list that a constructor has exposed, as in <c>Lines = _lines.AsReadOnly()</c>. A replaced view would miss later changes.</summary>
+    /// <summary>
+    /// Returns the mutable list behind a view that a constructor has created, as in <c>Lines = _lines.AsReadOnly()</c>. That list must be
+    /// refilled in place, because a replacement view would not reflect later changes to <c>_lines</c>.
+    /// </summary>
     private static IList? ListBehind(object? view) =>
         view is IList { IsReadOnly: false, IsFixedSize: false } list ? list
         : view is ICollection wrapper && view.GetType() is { IsGenericType: true } type && type.GetGenericTypeDefinition() == typeof(ReadOnlyCollection<>)

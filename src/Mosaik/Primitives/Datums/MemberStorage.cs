@@ -6,7 +6,7 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Distinguishes the members that store a value from those that compute one.</summary>
+/// <summary>Uses reflection to distinguish properties and fields that store a value from properties that compute their value.</summary>
 [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = Trimmed)]
 [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = Trimmed)]
 [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = Trimmed)]
@@ -16,7 +16,7 @@ internal static class MemberStorage
 
     private const BindingFlags Declared = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
-    /// <summary>Whether a type belongs to .NET, whose private state is never touched.</summary>
+    /// <summary>Whether a type is in the System namespace or below it. The private state of such types is never accessed.</summary>
     public static bool IsFramework(Type? type) => $"{type?.Namespace}.".StartsWith("System.", StringComparison.Ordinal);
 
     /// <summary>The instance fields and readable properties of a type, including the private ones of its base types.</summary>
@@ -26,14 +26,23 @@ internal static class MemberStorage
         .. type.GetFields(Declared), .. MembersOf(type.BaseType),
     ];
 
-    /// <summary>Whether a member has the attribute with which some serializer omits it, or is transient.</summary>
+    /// <summary>
+    /// Whether a member is meant to be excluded from serialization: it is transient, or it has <c>[NonSerialized]</c> or any attribute with
+    /// "Ignore" in its name.
+    /// </summary>
     public static bool IsIgnored(MemberInfo member) => IsTransient(member) || member.CustomAttributes.Any(static attribute =>
         attribute.AttributeType == typeof(NonSerializedAttribute) || attribute.AttributeType.Name.Contains("Ignore", StringComparison.Ordinal));
 
-    /// <summary>Whether a member has a conventional name for an entity's pending events. Restored events would be dispatched again.</summary>
+    /// <summary>
+    /// Whether a member's name indicates a domain entity's list of pending events. Such lists are not deserialized, because the application
+    /// would dispatch the events a second time.
+    /// </summary>
     public static bool IsTransient(MemberInfo member) => member.Name is "DomainEvents" or "UncommittedEvents";
 
-    /// <summary>Whether the body of an accessor names a field or reads a property. Members of generic types and of other assemblies are missed.</summary>
+    /// <summary>
+    /// Whether an accessor's IL references the given field or property getter. Does not detect references to members of generic types or of
+    /// other assemblies.
+    /// </summary>
     public static bool Uses(MethodInfo? accessor, MemberInfo member)
     {
         if (!RuntimeFeature.IsDynamicCodeSupported || accessor is null || accessor.Module != member.Module)
@@ -45,7 +54,7 @@ internal static class MemberStorage
 
     public static bool IsStored(MemberInfo? member) => (member is PropertyInfo property && (property.CanWrite || IsAutomatic(property))) || FieldOf(member) is not null;
 
-    /// <summary>The field whose value a member returns; null if the member is computed.</summary>
+    /// <summary>Returns the backing field of a property, or the member itself if it is a field. Returns null for a computed property.</summary>
     public static FieldInfo? FieldOf(MemberInfo? member) => member switch
     {
         PropertyInfo property when IsAutomatic(property) => property.DeclaringType?.GetField($"<{property.Name}>k__BackingField", Declared),
@@ -56,8 +65,9 @@ internal static class MemberStorage
     public static bool IsAutomatic(PropertyInfo property) => property.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute), inherit: false) == true;
 
     /// <summary>
-    /// Recognizes getters such as <c>_name</c> and <c>_lines?.AsReadOnly()</c>. A matching name would not prove enough: assigning the field
-    /// behind <c>_title ?? Name</c> would change the object.
+    /// Returns the field that a getter exposes directly or through a view, as in <c>_name</c> or <c>_lines?.AsReadOnly()</c>. This inspects
+    /// the IL because matching by name is unsafe. For example, if <c>Title</c> returns <c>_title ?? Name</c>, storing its value in
+    /// <c>_title</c> would change the object's state.
     /// </summary>
     private static FieldInfo? ReturnedBy(MethodInfo getter)
     {

@@ -11,7 +11,10 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
 {
     private readonly PostcardConverter<T> _converter = serializer.GetConverter<T>();
 
-    /// <summary>Uses the default serializer. Throws if the type has no shape or has an unsupported member.</summary>
+    /// <summary>
+    /// Creates a codec that uses the default serializer. Throws if the type has no PolyType metadata or has an unsupported property or
+    /// field.
+    /// </summary>
     public PostcardDatumCodec()
         : this(PostcardSerializer.Default)
     {
@@ -19,7 +22,9 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
 
     public PostcardConverter<T> Converter => _converter;
 
-    /// <summary>How strictly input is decoded. The default tolerates members that other releases have appended.</summary>
+    /// <summary>
+    /// How strictly input is decoded. The default tolerates trailing fields that exist in only one of the sender's and receiver's types.
+    /// </summary>
     public PostcardForm Form { get; init; } = PostcardForm.Delimited;
 
     /// <inheritdoc/>

@@ -5,8 +5,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Decodes every value that it encodes, and rejects the value if that fails or changes it. Serializers such as System.Text.Json write
-/// values that they cannot read, and one such command in a log would stop every member of its group.
+/// Verifies every encoded value by decoding it again, and rejects the value if decoding fails or yields different data. Serializers such as
+/// System.Text.Json can write values that they cannot read. A single unreadable command in a Raft log would stop every node in the group.
 /// </summary>
 /// <param name="codec">The wrapped codec.</param>
 internal sealed class ReadBackCodec<T>(IDatumCodec<T> codec) : IDatumCodec<T>

@@ -8,10 +8,14 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Primitives;
 
-/// <summary>Compares a value with the copy that was read from its encoding, and refuses it if they differ (docs/codecs.md#what-is-preserved).</summary>
+/// <summary>
+/// Detects data loss in serialization by comparing a value with its deserialized copy (docs/codecs.md#what-is-preserved). A "contract" is a
+/// type's System.Text.Json metadata. It is null for other serializers.
+/// </summary>
 internal sealed class RoundTrip
 {
-    // The serializer has already traversed every member that has a contract, so only the others can recurse indefinitely.
+    // Limits the recursion into members that have no contract. Members with a contract need no limit, because the serializer has already
+    // traversed them successfully.
     private const int MaxDepthWithoutContract = 64;
 
     private static readonly ConditionalWeakTable<object, ComparedMembers> Members = [];
@@ -19,7 +23,7 @@ internal sealed class RoundTrip
 
     private HashSet<object>? _visited;
 
-    /// <summary>Checks a JSON value against the contract with which it was read.</summary>
+    /// <summary>Throws if a value differs from its copy, which was deserialized from JSON with <paramref name="contract"/>.</summary>
     /// <exception cref="InvalidDataException">The copy differs.</exception>
     public static void Require<T>(T value, T copy, JsonTypeInfo? contract)
     {
@@ -28,8 +32,9 @@ internal sealed class RoundTrip
     }
 
     /// <summary>
-    /// Checks a value for a non-JSON serializer, whose contract can only be inferred from its output. Members that it never writes count as
-    /// ignored, and a different encoding of the copy indicates a loss.
+    /// Throws if a value differs from its copy, which was produced by a non-JSON serializer. It is unknown which members that serializer
+    /// omits on purpose. The members are therefore compared only if the copy has lost its derived type or serializes to different bytes
+    /// than the original.
     /// </summary>
     /// <exception cref="InvalidDataException">The copy differs.</exception>
     public static void Require<T>(T value, T copy, ReadOnlySpan<byte> bytes, Func<T, byte[]> write)
@@ -46,7 +51,7 @@ internal sealed class RoundTrip
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            return false; // a getter of the copy may need an ignored member, so the members are compared instead
+            return false; // a getter may throw because an ignored member is unset, so fall back to comparing the members
         }
     }
 
@@ -60,7 +65,7 @@ internal sealed class RoundTrip
         if (value is string)
             return contract.WritesSame(value, copy) ? Changed with { Fix = "The text has a lone surrogate. Do not cut text inside a character" } : Changed;
 
-        // A converter may round a value, or write other bytes each time.
+        // Compare the JSON, because a converter may round values. Accept a difference if the converter's output is not deterministic.
         return contract.WritesSame(value, copy) || !contract.WritesSame(value, value) ? null : Changed;
     }
 
@@ -69,7 +74,7 @@ internal sealed class RoundTrip
         if (ReferenceEquals(value, copy) || (value is IConvertible && value.Equals(copy)) || (contract is null && depth > MaxDepthWithoutContract))
             return null;
 
-        // A converter is the application's decision about what to keep. It may trim or normalize a value when it reads it.
+        // Do not check types with a custom converter, which may trim or normalize values on purpose.
         if (contract is { Kind: JsonTypeInfoKind.None } && contract.HasCustomConverter())
             return null;
         if (value is null || copy is null)
@@ -118,7 +123,8 @@ internal sealed class RoundTrip
     {
         foreach (var member in members)
         {
-            // Ignore a getter that also differs between two calls on the original, such as one that reads the clock.
+            // Ignore a difference if the getter is not deterministic, for example because it reads the clock. A second call on the original
+            // detects that.
             var written = member.Get(value);
             if (member.Filter?.Invoke(value, written) != false && Compare(written, member.Get(copy), member.Contract, depth + 1) is { } loss
                 && new RoundTrip().Compare(written, member.Get(value), member.Contract, depth + 1) is null)
@@ -130,7 +136,8 @@ internal sealed class RoundTrip
 
     private Loss? CompareItems(IEnumerable value, IEnumerable copy, JsonTypeInfo? contract, int depth)
     {
-        // Enumerating a query again would repeat its side effects, and may yield other elements.
+        // Skip lazy sequences such as LINQ queries. Enumerating them again would repeat their side effects and may yield different
+        // elements.
         if (value is IEnumerator or IQueryable)
             return null;
         if (HasEqual<int>(value, copy) || HasEqual<long>(value, copy) || HasEqual<float>(value, copy) || HasEqual<double>(value, copy) || HasEqual<string>(value, copy))
@@ -148,7 +155,7 @@ internal sealed class RoundTrip
         if ((copy is IList && !copy.GetType().Name.Contains("Set", StringComparison.Ordinal)) || items.Count() != copies.Count())
             return loss;
 
-        // A set may enumerate its elements in another order, and only their encodings can align them.
+        // A deserialized set may enumerate its elements in a different order, so sort both sides by their JSON before comparing.
         return element is null ? null : CompareInOrder(items.OrderBy(TextOf, StringComparer.Ordinal), copies.OrderBy(TextOf, StringComparer.Ordinal));
 
         string TextOf(object? item) => item is null ? "" : JsonSerializer.Serialize(item, element);

@@ -10,7 +10,7 @@ internal static class Utf8Order
         if (common == a.Length || common == b.Length)
             return a.Length.CompareTo(b.Length);
         char c = a[common], d = b[common];
-        // Surrogates stand for code points above every other char, but have smaller values than U+E000..U+FFFF.
+        // Surrogates encode code points above U+FFFF, so they must sort last, although their char values are below U+E000.
         bool surrogateC = char.IsSurrogate(c), surrogateD = char.IsSurrogate(d);
         return surrogateC == surrogateD ? c.CompareTo(d) : surrogateC ? 1 : -1;
     }

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Resolves wire names for one node. It logs once for each type whose wire name comes from its CLR name, because renaming or moving such a
-/// type changes the ids derived from it.
+/// Resolves wire names (the type names from which ids are derived) for one node. Logs one message for each type whose wire name is based on
+/// its CLR name, because renaming or moving such a type changes the ids.
 /// </summary>
 internal sealed partial class WireNameResolver(ILogger logger)
 {

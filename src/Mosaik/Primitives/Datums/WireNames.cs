@@ -12,9 +12,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Computes the wire names of types, in Rust notation, from which default stream ids are derived. A type's name comes
-/// from its <see cref="WireNameAttribute"/>, or else from the table of built-in types, or else is
-/// <c>Namespace::Type&lt;Args&gt;</c>.
+/// Computes wire names: type names in Rust notation, from which default stream ids are derived. A <see cref="WireNameAttribute"/> takes
+/// precedence, followed by the predefined names of built-in types. Any other type is named <c>Namespace::Type&lt;Args&gt;</c>.
 /// </summary>
 /// <remarks>
 /// Names never include the assembly name or nullable reference annotations. The same type always has the same name.
@@ -77,14 +76,14 @@ public static class WireNames
         [typeof(ImmutableSortedSet<>)] = "alloc::collections::btree::set::BTreeSet",
     }.ToFrozenDictionary();
 
-    // The types that messages name if several types share a wire name.
+    // If several .NET types have the same wire name, error messages show the type that is listed here.
     private static readonly HashSet<Type> PreferredForDisplay =
     [
         typeof(UniqueId), typeof(List<>), typeof(Optional<>), typeof(Dictionary<,>), typeof(HashSet<>), typeof(SortedDictionary<,>), typeof(SortedSet<>),
     ];
 
-    // These types have Rust names, but keep their CLR-derived wire names because existing stream, group and store ids depend on them.
-    // Streams are discovered under either name.
+    // The Rust equivalents of these types are used only as aliases, so that streams can be discovered under either name. The types' wire
+    // names are still derived from their CLR names, because existing stream, group and store ids depend on them.
     private static readonly FrozenDictionary<Type, string> RustSimple = new Dictionary<Type, string>
     {
         [typeof(DateTimeOffset)] = "chrono::datetime::DateTime<chrono::offset::utc::Utc>",
@@ -124,7 +123,10 @@ public static class WireNames
     /// </exception>
     public static string Of(Type type) => Of(type, default(Naming));
 
-    /// <summary>Returns the wire name, and adds to <paramref name="derived"/> every type in it whose name comes from its CLR name.</summary>
+    /// <summary>
+    /// Returns a type's wire name. If the name of the type or of any type argument is derived from a CLR name, adds that type to
+    /// <paramref name="derived"/>.
+    /// </summary>
     internal static string Of(Type type, ICollection<Type>? derived) => Of(type, new Naming(derived, IsRust: false));
 
     /// <summary>Returns the type's Rust name if it differs from the wire name, and otherwise null.</summary>
@@ -135,8 +137,8 @@ public static class WireNames
     }
 
     /// <summary>
-    /// Replaces the wire names of built-in types in a text with their C# names. The names of application types stay, because a user may
-    /// have to copy them into a <see cref="WireNameAttribute"/>.
+    /// Replaces the wire names of built-in types in a string with their C# names. The wire names of application types are left unchanged,
+    /// because a user may have to copy them into a <see cref="WireNameAttribute"/>.
     /// </summary>
     internal static string ForDisplay(string text)
     {
@@ -228,7 +230,9 @@ public static class WireNames
         name.Append(elements.Count == 1 ? ",)" : ")");
     }
 
-    /// <summary>The eighth argument of a long tuple is a tuple with the rest.</summary>
+    /// <summary>
+    /// Collects a tuple's element types. A tuple with more than seven elements nests the remaining elements in its eighth type argument.
+    /// </summary>
     private static void Flatten(Type tuple, List<Type> elements)
     {
         var arguments = tuple.GetGenericArguments();
@@ -273,7 +277,9 @@ public static class WireNames
 
     /// <summary>Options for building a name.</summary>
     /// <param name="Derived">If not null, collects every type whose name comes from its CLR name.</param>
-    /// <param name="IsRust">Whether to use such a type's Rust name, if it has one.</param>
+    /// <param name="IsRust">
+    /// Whether to use the aliases in <see cref="RustSimple"/> and <see cref="RustGeneric"/> instead of CLR-derived names.
+    /// </param>
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Naming(ICollection<Type>? Derived, bool IsRust);
 }

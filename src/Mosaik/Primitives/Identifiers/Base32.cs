@@ -1,6 +1,8 @@
 namespace Mosaik.Primitives;
 
-/// <summary>RFC 4648 base32 without padding for 32-byte values: 52 characters. Reading ignores case.</summary>
+/// <summary>
+/// Encodes and decodes RFC 4648 base32 without padding. Decoding is case-insensitive and supports only 32-byte values (52 characters).
+/// </summary>
 internal static class Base32
 {
     /// <summary>The encoded length of a 32-byte value.</summary>

@@ -47,7 +47,7 @@ public sealed class Blake3Hasher
     /// <summary>Hashes the concatenation of two inputs, using a per-thread digest.</summary>
     internal static void Hash(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, Span<byte> destination)
     {
-        // Never held across an await or a callback, so one per thread is enough and nothing is pooled.
+        // One digest per thread is enough, because it is never in use across an await or a callback.
         var digest = Shared ??= new Blake3Digest(UniqueId.Length * 8);
         digest.Reset();
         digest.BlockUpdate(first);

@@ -11,7 +11,7 @@ internal readonly struct Bytes32 : IEquatable<Bytes32>
 {
     public const int Length = 32;
 
-    // Kept in memory order, so that the struct can be viewed as its bytes.
+    // The fields hold the raw bytes without endianness conversion, so that the struct can be reinterpreted as a byte span.
     private readonly ulong _a;
     private readonly ulong _b;
     private readonly ulong _c;
@@ -26,7 +26,7 @@ internal readonly struct Bytes32 : IEquatable<Bytes32>
 
     public override bool Equals(object? obj) => obj is Bytes32 other && Equals(other);
 
-    // Any 32 bits of a hash or key would do, but mixing all words also distributes manually constructed ids.
+    // Most ids are already uniformly distributed, but ids created from integers are mostly zeros. Hash all four words to cover both cases.
     public override int GetHashCode() => HashCode.Combine(_a, _b, _c, _d);
 
     public int Order(Bytes32 other)

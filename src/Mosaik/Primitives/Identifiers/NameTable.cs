@@ -2,10 +2,10 @@ using System.Collections.Concurrent;
 
 namespace Mosaik.Primitives;
 
-/// <summary>A bounded table of the names of ids. Thread-safe.</summary>
+/// <summary>A size-limited map from ids to their display names. Thread-safe.</summary>
 /// <remarks>
-/// The table has two generations, and drops the older one when the newer one is full. A name therefore survives until at least
-/// <paramref name="generationSize"/> other ids have been added after it, and the table holds at most twice that many names.
+/// The table has two generations. When the current generation is full, it replaces the previous generation. A name is therefore kept until
+/// at least <paramref name="generationSize"/> other ids have been added, and the table holds at most twice that many names.
 /// </remarks>
 internal sealed class NameTable(int generationSize)
 {
@@ -22,7 +22,7 @@ internal sealed class NameTable(int generationSize)
         {
             if (!_current.ContainsKey(id) && _count++ == generationSize)
             {
-                _previous = _current; // first, because Find reads the fields in the opposite order
+                _previous = _current; // write _previous first, so that a concurrent Find cannot miss these names
                 _current = new();
                 _count = 1;
             }

@@ -56,14 +56,17 @@ public readonly partial record struct PeerId : IComparable<PeerId>, ISpanFormatt
         return true;
     }
 
-    /// <summary>Skips the curve check. Use it for keys that a handshake or signature verifies, or that are used only for lookups.</summary>
+    /// <summary>
+    /// Creates a peer id without validating the public key. Use this only if a handshake or signature check will validate the key, or if
+    /// the id is used only for lookups.
+    /// </summary>
     internal static PeerId FromRawUnchecked(ReadOnlySpan<byte> bytes) => new(bytes);
 
     /// <inheritdoc cref="UniqueId.AsSpan"/>
     [UnscopedRef]
     public ReadOnlySpan<byte> AsSpan() => _id.AsSpan();
 
-    /// <summary>Sets the name under which this process shows the node in messages.</summary>
+    /// <summary>Sets the name that this process shows for the node in log and error messages.</summary>
     internal void SetDisplayName(string name) => RecentNames.Add(_id, name);
 
     /// <inheritdoc cref="Parse(string, IFormatProvider)"/>

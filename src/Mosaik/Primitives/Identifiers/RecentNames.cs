@@ -1,10 +1,12 @@
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Maps ids back to the names recently used for them in this process, so that messages can show a name with the hash. Thread-safe.
+/// Remembers the names from which ids were recently created in this process, so that log and error messages can show a name next to the
+/// hash. Thread-safe.
 /// </summary>
 /// <remarks>
-/// An id is only its 32 bytes, so the names are kept in a bounded table. Code that needs a name for a long time looks it up early and keeps it.
+/// Ids do not store their names, so the names are kept in a separate table of limited size. Old names are evicted, so code that needs a
+/// name long term must look it up early and store it.
 /// </remarks>
 internal static class RecentNames
 {
@@ -16,7 +18,7 @@ internal static class RecentNames
 
     private static readonly NameTable Names = new(generationSize: 16 * 1024);
 
-    /// <summary>Records the text that an id was derived from, or a name that it was given. The id's own digits are not a name.</summary>
+    /// <summary>Records an id's name. A string of 64 hexadecimal digits is ignored, because it is the id itself and not a name.</summary>
     public static void Add(UniqueId id, string text)
     {
         if (text.Length == 2 * UniqueId.Length && text.All(char.IsAsciiHexDigit))

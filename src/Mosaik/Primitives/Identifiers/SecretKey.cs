@@ -10,8 +10,8 @@ namespace Mosaik.Primitives;
 /// <see cref="PeerId"/>.
 /// </summary>
 /// <remarks>
-/// The key is never logged or sent. This class deliberately has no public signing method, because all signed structures
-/// share one key without domain separation.
+/// The key is never logged or sent. This class deliberately has no public signing method. The protocol's signatures have no domain
+/// separation, so a signature over application data could be misused as a signature over a protocol message.
 /// </remarks>
 public sealed class SecretKey : IEquatable<SecretKey>
 {

@@ -17,7 +17,7 @@ namespace Mosaik.Primitives;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class SettingText
 {
-    /// <summary>The range of digit counts in which a string is assumed to be a mistyped key.</summary>
+    /// <summary>A hexadecimal string with this many digits is assumed to be intended as a 64-digit key.</summary>
     private const int MinDigits = 60, MaxDigits = 68;
 
     /// <summary>The length at which <see cref="Visible"/> truncates a string.</summary>

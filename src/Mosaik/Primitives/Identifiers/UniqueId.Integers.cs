@@ -2,8 +2,8 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Primitives;
 
-// Creates ids from integers: the little-endian bytes, right-aligned in 32 zero bytes, without hashing or sign extension. The wire protocol
-// does not use them.
+// Creates ids from integers. The integer's little-endian bytes form the end of the id, and all other bytes are zero, even for negative
+// values. The wire protocol does not use these ids.
 public readonly partial record struct UniqueId
 {
     /// <summary>Creates an id whose last byte is the value. The value is not hashed.</summary>

@@ -13,7 +13,7 @@ internal interface IReadinessComponent
     /// <summary>Whether the node's readiness depends on this component.</summary>
     bool AffectsReadiness { get; }
 
-    /// <summary>Whether the component is an online group with several voters.</summary>
+    /// <summary>Whether the component is a Raft group that has more than one voter and is online.</summary>
     bool HasQuorum => false;
 
     /// <summary>Evaluates the component's current state without blocking.</summary>

@@ -4,7 +4,7 @@ namespace Mosaik.Discovery.Driver.Readiness;
 
 /// <summary>The readiness of a cache or a broadcast: it is ready once it has joined the other replicas, and then stays ready.</summary>
 /// <param name="time">The node's clock.</param>
-/// <param name="isJoining">Returns whether the component is still connecting to peers that advertise it.</param>
+/// <param name="isJoining">Returns whether this node is still connecting to the peers that have opened the same cache or broadcast.</param>
 internal sealed class JoiningComponent(TimeProvider time, Func<bool> isJoining) : IReadinessComponent
 {
     private readonly long _openedAt = time.GetTimestamp();

@@ -3,8 +3,8 @@ using Mosaik.Discovery.Protocol.Readiness;
 namespace Mosaik.Discovery.Driver.Readiness;
 
 /// <summary>
-/// The open groups, collections, caches and broadcasts of a node (docs/hosting.md#health). Each one registers when it is opened, and stays
-/// until its last handle is closed, even after a failure. Thread-safe.
+/// The components that determine a node's readiness: its open groups, collections, caches and broadcasts (docs/hosting.md#health). A
+/// component is registered from the time it is opened until its last handle is closed, even if it has failed. Thread-safe.
 /// </summary>
 internal sealed class ReadinessRegistry(SeedTracker seeds)
 {

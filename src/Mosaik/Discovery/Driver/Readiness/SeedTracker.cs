@@ -7,25 +7,26 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver.Readiness;
 
 /// <summary>
-/// Accounts for every address of the configured peers, so that a node can tell "no other replica runs a node" from "the others have not
-/// been reached". Thread-safe.
+/// Tracks the status of every seed, that is, every address of the configured peers. This lets a node distinguish "no other node is running"
+/// from "other nodes may be running but are unreachable". Thread-safe.
 /// </summary>
 /// <remarks>
-/// A timeout proves nothing, because firewalls drop packets silently. A closed port counts as "no node", although a firewall can report
-/// that too; <c>ClusterId</c> covers that case.
+/// An address that times out may still have a running node, because firewalls drop packets silently. An address whose port is reported as
+/// closed is assumed to have no node. A firewall can also report a port as closed, and the <c>ClusterId</c> option protects against that
+/// case.
 /// </remarks>
 internal sealed class SeedTracker(DiscoveryDriver discovery)
 {
     private const int MaxProbes = 64, MaxListed = 3;
 
-    /// <summary>A closed port may open at any time, so probes are repeated and their results expire.</summary>
+    /// <summary>Port probes are repeated and their results expire, because a node may start listening at any time.</summary>
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(5), ClosedLifetime = TimeSpan.FromSeconds(60);
 
     private readonly Lock _lock = new();
     private readonly long _epoch = discovery.TimeProvider.GetTimestamp();
     private readonly List<SeedName> _names = [];
 
-    // The peers that are configured by their id and have not sent their catalog, with their known addresses.
+    // The known addresses of each peer that was configured by id and has not sent its catalog yet.
     private readonly SortedDictionary<PeerId, List<Seed>> _pendingById = new(discovery.Options.BootstrapPeers
         .Select(static peer => peer.Id).Where(id => id != discovery.Node.Id).Distinct().ToDictionary(static id => id, static _ => new List<Seed>()));
 
@@ -47,16 +48,17 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     }
 
     /// <summary>Records the result of a DNS lookup.</summary>
-    /// <param name="name">The name.</param>
-    /// <param name="others">Its addresses, except for this node's.</param>
-    /// <param name="listsSelf">Whether it also has an address of this node.</param>
+    /// <param name="name">The DNS name.</param>
+    /// <param name="others">The resolved addresses, excluding this node's own addresses.</param>
+    /// <param name="listsSelf">Whether the name also resolved to an address of this node.</param>
     public void OnResolved(DnsEndPoint name, List<IPEndPoint> others, bool listsSelf)
     {
         lock (_lock)
         {
             var known = _names.First(n => n.At.Equals(name));
 
-            // The IPv6 addresses of a dual-stack name lead to the same hosts as its IPv4 addresses.
+            // Ignore addresses of an IP version that this node cannot use, unless the name has no other addresses. A dual-stack name lists
+            // the same hosts under both IP versions.
             known.Seeds = UpdateSeeds(known.Seeds, listsSelf || others.Exists(CanSendTo) ? others.Where(CanSendTo) : others);
             known.ListsSelf = listsSelf;
         }
@@ -78,8 +80,8 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
             _pendingById.Remove(peer);
     }
 
-    /// <summary>Names the configured peers that may run a node and have not answered; null if there are none.</summary>
-    /// <param name="isUnconfirmed">Returns true for peers whose catalog entry must not count as a response.</param>
+    /// <summary>Returns a display list of the configured peers that may be running but have not responded, or null if there are none.</summary>
+    /// <param name="isUnconfirmed">Returns true if a peer must be treated as unresponsive even though it is in the catalog.</param>
     public string? FindUnanswered(Func<PeerId, bool> isUnconfirmed)
     {
         List<PeerEntry> confirmed = [.. discovery.State.Signed.Values.Select(static peer => peer.Entry).Where(entry => !isUnconfirmed(entry.Id))];
@@ -87,7 +89,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         {
             List<string> unresponsive = [.. _names.Where(static n => n.Seeds is null).Select(static n => $"dns:{n.At.Host}:{n.At.Port}")];
 
-            // Behind NAT or a load balancer, the node itself answers at an address that is not its own.
+            // Exclude addresses that lead back to this node, which can happen behind NAT or a load balancer.
             var others = _names.SelectMany(static n => n.Seeds ?? []).Where(seed => seed.Peer != discovery.Node.Id);
             unresponsive.AddRange(ProbeAbsent(others, confirmed).Where(IsUnresponsive).Select(static seed => $"{seed.At}"));
             foreach (var peer in _pendingById.Keys.Except(confirmed.Select(static entry => entry.Id)).ToList())
@@ -102,12 +104,12 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         }
     }
 
-    /// <summary>Returns a clause that explains an IP version mismatch and its fix, or null if a local socket can send to the address.</summary>
+    /// <summary>Returns an error message fragment if this node has no socket for the address's IP version. Otherwise returns null.</summary>
     public string? FindFamilyProblem(IPEndPoint at) => CanSendTo(at) ? null
         : $"{at} is an {(at.AddressFamily == AddressFamily.InterNetworkV6 ? "IPv6" : "IPv4")} address, but this node listens only on "
             + $"{ListOf([.. discovery.Node.Endpoint.LocalEndPoints])}; set Mosaik:Listen to [::]:{discovery.Node.Endpoint.LocalEndPoints[0].Port}";
 
-    /// <summary>Returns the current state, and starts probing the addresses that are not accounted for.</summary>
+    /// <summary>Returns the node-wide readiness state, and starts probing the seeds at which no node is known.</summary>
     public ReadinessContext GetContext()
     {
         var (catalog, faults, since) = (discovery.Catalog, discovery.Node.Faults.Current, discovery.Contacts.SinceFirstContact);
@@ -163,7 +165,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
         return absent;
     }
 
-    /// <summary>The caller must hold the lock.</summary>
+    /// <summary>Checks in the background whether a seed's port is closed. The caller must hold the lock.</summary>
     private void Probe(Seed seed)
     {
         if (IsPortClosed is not { } isClosed || seed.NextProbeAt > Now || _probes == MaxProbes || discovery.Node.Termination.IsCancellationRequested)
@@ -181,7 +183,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     {
         public DnsEndPoint At => at;
 
-        /// <summary>The result of the last successful lookup; null before the first.</summary>
+        /// <summary>The addresses from the last successful lookup, or null if the name has never resolved.</summary>
         public List<Seed>? Seeds { get; set; }
 
         public bool ListsSelf { get; set; }

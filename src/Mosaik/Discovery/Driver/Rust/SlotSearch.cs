@@ -11,8 +11,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Driver.Rust;
 
 /// <summary>
-/// DHT discovery through the 16 slots of Rust <c>mosaik</c> (<see cref="SlotRecord"/>): contacts the nodes in them, and claims a slot that
-/// is empty or whose node does not respond.
+/// DHT discovery that is compatible with Rust <c>mosaik</c>. The network has 16 DHT records, called slots, that each hold one node's
+/// address (<see cref="SlotRecord"/>). This class contacts the listed nodes, and writes this node's address to a slot that is empty or
+/// lists an unresponsive node.
 /// </summary>
 internal sealed class SlotSearch : DhtSearch
 {
@@ -20,7 +21,7 @@ internal sealed class SlotSearch : DhtSearch
     private static readonly TimeSpan RecordLifetime = TimeSpan.FromSeconds(600);
     private static readonly TimeSpan ConflictRetryDelay = TimeSpan.FromSeconds(1);
 
-    /// <summary>The delay before rereading a slot, to see which of two concurrent writers won.</summary>
+    /// <summary>The delay before a written slot is read back, to check that a concurrent writer has not overwritten it.</summary>
     private static readonly TimeSpan VerifyDelay = TimeSpan.FromSeconds(5);
 
     private readonly SlotRecord[] _slots;
@@ -54,15 +55,17 @@ internal sealed class SlotSearch : DhtSearch
     }
 
     /// <summary>Reads all slots and pings the nodes in them.</summary>
-    /// <returns>The slots that can be claimed, whether a slot has this node's current address, and whether a peer responded.</returns>
-    private async ValueTask<(List<SlotState> Places, bool IsThere, bool HasFound)> ScanAsync(DhtNode dht)
+    /// <returns>
+    /// The slots that this node may overwrite, whether a slot already has this node's current address, and whether any peer responded.
+    /// </returns>
+    private async ValueTask<(List<SlotState> Claimable, bool IsPublished, bool HasFound)> ScanAsync(DhtNode dht)
     {
         var slots = await Task.WhenAll(_slots.Select(s => ReadAsync(dht, s).AsTask())).ConfigureAwait(false);
         if (_published is { } mine && Array.Exists(slots, s => s?.Slot == mine.Slot && s.Item?.Sequence > mine.Sequence))
-            _published = null; // another node claimed the slot concurrently
+            _published = null; // another node has overwritten this node's slot
         if (slots.FirstOrDefault(s => s?.Node?.Id == Node.Id) is { } own)
         {
-            var isCurrent = own.Slot.Write(Node.Address).AsSpan().SequenceEqual(own.Item!.Value.Span); // not null: Node was parsed from it
+            var isCurrent = own.Slot.Write(Node.Address).AsSpan().SequenceEqual(own.Item!.Value.Span); // not null: own.Node was parsed from this item
             if (!isCurrent)
                 _published = null;
             await ContactAllAsync(slots).ConfigureAwait(false);
@@ -88,7 +91,7 @@ internal sealed class SlotSearch : DhtSearch
     }
 
     /// <summary>
-    /// Pings the nodes in the slots. Reports those that respond to discovery, with their current addresses, and returns their ids.
+    /// Pings the nodes listed in the slots, and passes the responders' current addresses to discovery. Returns the ids of the live nodes.
     /// </summary>
     private async ValueTask<HashSet<PeerId>> ContactAllAsync(IEnumerable<SlotState?> slots)
     {
@@ -100,7 +103,7 @@ internal sealed class SlotSearch : DhtSearch
     private async ValueTask<bool> IsAliveAsync(EndpointAddress node)
     {
         if (Discovery.State.Signed.ContainsKey(node.Id))
-            return true; // the catalog is more reliable than a single ping
+            return true; // a peer in the catalog counts as alive, because a single ping could be lost
         try
         {
             var answer = await Ping.RunAsync(Discovery, node, ShutdownToken).ConfigureAwait(false);

@@ -8,16 +8,16 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// Reads the peer's streams, with one task per stream so that none blocks another.
+// This part of the connection reads the peer's streams. Each stream has its own task, so a stalled stream does not block other streams.
 internal sealed partial class GossipConnection
 {
-    /// <summary>No further streams are accepted while this many are still waiting for their header.</summary>
+    /// <summary>The maximum number of inbound streams whose header has not arrived yet. Accepting streams pauses at this limit.</summary>
     internal const int MaxWithoutHeader = 16;
 
     /// <summary>How long a new stream has to deliver its header.</summary>
     internal static readonly TimeSpan HeaderDeadline = TimeSpan.FromSeconds(5);
 
-    // Most messages are short, and a node has many of these streams.
+    // Receive buffers start small, because most messages are short and a node has many gossip streams.
     private const int SmallestBuffer = 512;
     private const int LargestBuffer = 8 * 1024;
 
@@ -105,7 +105,8 @@ internal sealed partial class GossipConnection
     }
 
     /// <summary>
-    /// The next payload, valid until the next call; null at the end of the stream or after a violation.
+    /// Reads the next frame's payload, which is valid until the next call. Returns null at the end of the stream or on a protocol
+    /// violation.
     /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))] // pooled: called per message and awaited once
     private async ValueTask<ReadOnlyMemory<byte>?> ReadFrameAsync(

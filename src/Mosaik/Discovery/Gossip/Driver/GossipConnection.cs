@@ -9,10 +9,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Gossip.Driver;
 
 /// <summary>A gossip connection. It sends on one unidirectional stream per topic, and reads the peer's streams.</summary>
-/// <remarks>The settable properties belong to the driver's loop. The connection's tasks never access them.</remarks>
+/// <remarks>
+/// The settable properties are accessed only by the <see cref="GossipDriver"/> event loop, never by this connection's send and receive
+/// tasks.
+/// </remarks>
 internal sealed partial class GossipConnection
 {
-    /// <summary>The maximum number of finished streams whose acknowledgment is awaited on shutdown.</summary>
+    /// <summary>
+    /// The maximum number of finished streams to remember, so that shutdown can wait until the peer has acknowledged their data.
+    /// </summary>
     private const int MaxFinished = 8;
 
     private readonly GossipContext _context;
@@ -35,16 +40,16 @@ internal sealed partial class GossipConnection
             context.Options.SendQueueCapacity, context.Options.SendInterval, context.Scheduler, context.TimeProvider);
     }
 
-    /// <summary>The role of a connection among the connections to its peer.</summary>
+    /// <summary>How a connection is used. There can be several connections to the same peer.</summary>
     public enum Use
     {
-        /// <summary>Messages are sent over it.</summary>
+        /// <summary>The connection is used for all outgoing messages to the peer.</summary>
         Sending,
 
-        /// <summary>A newer connection has replaced it for sending. It is still read.</summary>
+        /// <summary>A newer connection is used for sending. This connection only receives.</summary>
         Superseded,
 
-        /// <summary>No topic needs it. It is closed unless it is reused soon.</summary>
+        /// <summary>No topic needs the connection. It will be closed unless it is reused soon.</summary>
         Lingering,
     }
 
@@ -59,10 +64,10 @@ internal sealed partial class GossipConnection
 
     public Use CurrentUse { get; set; }
 
-    /// <summary>The time of the last received message, sent message or role change.</summary>
+    /// <summary>The last time that a message was sent or received, or that <see cref="CurrentUse"/> changed.</summary>
     public TimeSpan LastActivity { get; set; }
 
-    /// <summary>The time of the next idle check. Timers set for other times are ignored.</summary>
+    /// <summary>The due time of the next idle check. Timers cannot be canceled, so an idle timer with any other due time is ignored.</summary>
     public TimeSpan? IdleCheckAt { get; set; }
 
     /// <summary>Whether a timer is running to detect a stalled send queue.</summary>
@@ -84,7 +89,7 @@ internal sealed partial class GossipConnection
         }
         finally
         {
-            await _inbox.PostAsync(new Inbound(this, default, null)).ConfigureAwait(false); // otherwise the peer would stay a neighbor
+            await _inbox.PostAsync(new Inbound(this, default, null)).ConfigureAwait(false); // always report the close, or the peer stays a neighbor
         }
     }
 
@@ -124,11 +129,13 @@ internal sealed partial class GossipConnection
         finally
         {
             foreach (var item in items)
-                item.Acknowledged?.TrySetResult(); // release a shutdown that waits for the unsent items
+                item.Acknowledged?.TrySetResult(); // unblock a shutdown that is waiting for these unsent items
         }
     }
 
-    /// <summary>Counts the consecutive messages that can share a write: those of one topic, up to and including a Disconnect.</summary>
+    /// <summary>
+    /// Counts the consecutive messages that can be sent in one write. A batch has a single topic, and ends after a Disconnect message.
+    /// </summary>
     private static int CountBatch(List<GossipSendQueue.Item> items, int at)
     {
         var end = at;
@@ -157,11 +164,11 @@ internal sealed partial class GossipConnection
                 _streams.Add(last.Topic, stream);
             }
 
-            // Send the header in the same write, because a peer may wait for it before it reads other streams.
+            // Send a new stream's header together with its first messages. The peer may not read other streams until the header arrives.
             if (!isOpen)
                 _batch.Add(GossipCodec.EncodeHeader(last.Topic));
             for (var i = at; i < at + count; i++)
-                _batch.Add(items[i].Message!.Frame); // as above
+                _batch.Add(items[i].Message!.Frame); // not null: a batch contains only messages
             await stream.WriteAsync(_batch.Join(), isLast).ConfigureAwait(false);
             if (isLast)
                 Retire(last.Topic, stream);

@@ -14,7 +14,9 @@ internal sealed partial class GossipDriver
     private readonly Queue<GossipDial> _dialsWaiting = new();
     private int _dialsRunning;
 
-    /// <summary>The number of running and queued dials. Accurate only between loop iterations.</summary>
+    /// <summary>
+    /// The number of running and queued connection attempts. The value is unreliable while the event loop is processing inputs.
+    /// </summary>
     internal int Dials => _dialsRunning + _dialsWaiting.Count;
 
     private bool TryDial(GossipPeer peer)
@@ -97,7 +99,7 @@ internal sealed partial class GossipDriver
         peer.IsReleased = false;
         if (peer.Sending is not null)
             return;
-        DropPending(peer); // also drops its queue; the next message dials again
+        DropPending(peer); // the next message for this peer starts a new dial
         Run((core, _) => core.OnPeerDisconnected(dial.Peer));
     }
 

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// Applies the core's effects.
+// This part of the driver performs the actions (effects) that the GossipCore state machine requests.
 internal sealed partial class GossipDriver
 {
     /// <summary>A connection is closed after this many payloads that do not match their message id.</summary>
@@ -14,14 +14,17 @@ internal sealed partial class GossipDriver
     private GossipMessage? _lastEncoded;
     private byte[] _lastFrame = [];
 
-    /// <summary>Runs one step of the core and applies its effects.</summary>
+    /// <summary>Passes one input to the core, then performs the resulting effects.</summary>
     private void Run(Action<GossipCore, TimeSpan> step)
     {
         step(_core, Now);
         DrainEffects();
     }
 
-    /// <summary>Applies the core's effects, then reports to it the peers that became disconnected in the process.</summary>
+    /// <summary>
+    /// Performs the core's pending effects. If an effect reveals that a peer is unreachable, notifies the core and performs the resulting
+    /// effects too.
+    /// </summary>
     private void DrainEffects()
     {
         ApplyEffects();
@@ -36,7 +39,8 @@ internal sealed partial class GossipDriver
 
     private void OnReceived(GossipConnection connection, TopicId topic, GossipMessage message)
     {
-        // Broadcasts do not keep a lingering connection open. The sender may wrongly consider us a neighbor, and the close corrects that.
+        // A lingering connection is no longer needed and closes when it has been idle. Broadcasts do not reset its idle timer: their sender
+        // may wrongly consider this node a neighbor, and closing the connection corrects that.
         var now = Now;
         if (!message.IsBroadcastLayer || connection.CurrentUse != GossipConnection.Use.Lingering)
             connection.LastActivity = now;

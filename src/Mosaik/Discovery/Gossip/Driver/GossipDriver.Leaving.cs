@@ -12,7 +12,10 @@ internal sealed partial class GossipDriver
 
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Shutdown stops waiting for peers that make no progress for this long and for several round trips.</summary>
+    /// <summary>
+    /// Shutdown stops waiting for acknowledgments after a period without progress. The period is this long or <see cref="StallRoundTrips"/>
+    /// round trips, whichever is longer.
+    /// </summary>
     private static readonly TimeSpan MinStallTimeout = TimeSpan.FromMilliseconds(500);
 
     private bool _leaving;
@@ -62,8 +65,8 @@ internal sealed partial class GossipDriver
     }
 
     /// <summary>
-    /// Waits until every connection has acknowledged its data, or the remaining ones stall. The transport needs up to 30 s to detect a dead
-    /// peer, which is too long for shutdown.
+    /// Waits until all peers have acknowledged the sent data, or until no connection makes progress. The stall check is needed because the
+    /// transport takes up to 30 s to detect a dead peer, which is too long for shutdown.
     /// </summary>
     private async Task WaitForAcknowledgementsAsync(
         List<(GossipConnection Connection, Completion Mark)> waiting, Completion acknowledged)

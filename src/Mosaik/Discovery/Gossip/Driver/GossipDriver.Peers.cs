@@ -6,7 +6,8 @@ using Use = Mosaik.Discovery.Gossip.Driver.GossipConnection.Use;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// Manages each peer's connections and pending messages.
+// This part of the driver manages each peer's connections and pending messages. At most one connection per peer is used for sending. A
+// superseded connection only receives. A lingering connection is no longer needed, and closes after a short idle timeout.
 internal sealed partial class GossipDriver
 {
     internal const int MaxConnectionsPerPeer = 4;
@@ -48,7 +49,7 @@ internal sealed partial class GossipDriver
             WaitForConnection(peer, outgoing);
     }
 
-    /// <summary>If the peer has no sending connection, promotes its newest open connection.</summary>
+    /// <summary>If no connection to the peer is used for sending, selects the newest open connection.</summary>
     private void PromoteConnection(GossipPeer peer)
     {
         if (peer.Sending is not null || peer.Others.FindLast(static c => c.Transport.CloseInfo is null) is not { } newest)
@@ -177,7 +178,7 @@ internal sealed partial class GossipDriver
         }
     }
 
-    /// <summary>Releases a peer that no topic needs. Its connections flush their queues and then linger.</summary>
+    /// <summary>Called when no topic needs a peer anymore. The peer's connections send their queued messages and then start lingering.</summary>
     private void ReleasePeer(PeerId id)
     {
         if (!_peers.TryGetValue(id, out var peer))
@@ -197,7 +198,7 @@ internal sealed partial class GossipDriver
             SetUse(other, Use.Lingering);
     }
 
-    /// <summary>Makes a connection the sending one. The previous one is still read.</summary>
+    /// <summary>Selects the connection to use for sending. The previously selected connection continues to receive.</summary>
     private void SetSendingConnection(GossipPeer peer, GossipConnection connection)
     {
         if (peer.Sending is { } former)
@@ -241,7 +242,10 @@ internal sealed partial class GossipDriver
         });
     }
 
-    /// <summary>Timers are never canceled, so they hold the connection's id rather than keep a closed connection in memory.</summary>
+    /// <summary>
+    /// Sets a timer for a connection. Timers cannot be canceled, so the timer captures only the connection id. Capturing the connection
+    /// would keep it in memory after it closes.
+    /// </summary>
     private void SetTimer(long id, TimeSpan at, Action<GossipConnection> action) => _timers.Set(at, () =>
     {
         if (_connections.TryGetValue(id, out var connection))

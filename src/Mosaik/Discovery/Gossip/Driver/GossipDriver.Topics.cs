@@ -6,12 +6,15 @@ using Lane = Mosaik.Discovery.Gossip.Driver.GossipInbox.Lane;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-// Topics, their handles and their subscribers.
+// This part of the driver manages topic subscriptions.
 internal sealed partial class GossipDriver
 {
     private readonly Dictionary<TopicId, TopicState> _topics = [];
 
-    /// <summary>Returns a topic's state, or null. Read it only between loop iterations.</summary>
+    /// <summary>
+    /// Returns a topic's protocol state, or null if the topic is not joined. Do not read the state while the event loop is processing
+    /// inputs.
+    /// </summary>
     internal TopicCore? Find(TopicId topic) => _core.Find(topic);
 
     /// <inheritdoc/>
@@ -39,7 +42,7 @@ internal sealed partial class GossipDriver
         }
     }
 
-    /// <summary>Queues a broadcast whose size was checked.</summary>
+    /// <summary>Queues a broadcast. The caller must have checked the content's size.</summary>
     public ValueTask BroadcastAsync(TopicId topic, byte[] content, GossipScope scope, CancellationToken cancellationToken) =>
         CommandAsync(() => Run((core, now) => core.Broadcast(topic, content, scope, now)), cancellationToken);
 
@@ -52,7 +55,7 @@ internal sealed partial class GossipDriver
         },
         cancellationToken);
 
-    /// <summary>Queues the cancellation of joins whose peers are still being dialed.</summary>
+    /// <summary>Queues a request to cancel the Join messages that are still waiting for a connection to the given peers.</summary>
     public ValueTask WithdrawJoinsAsync(TopicId topic, PeerId[] peers, CancellationToken cancellationToken) => CommandAsync(
         () =>
         {
@@ -89,7 +92,7 @@ internal sealed partial class GossipDriver
         }
         finally
         {
-            subscribed.TrySetResult(); // on failure, the loop exits and completes the handle's events
+            subscribed.TrySetResult(); // also on an exception: the loop then exits and completes the handle's event queue
         }
     }
 
@@ -121,7 +124,7 @@ internal sealed partial class GossipDriver
             case GossipEvent.NeighborUp { Peer: var peer }:
                 GossipLog.NeighborUp(_context.Logger, peer, id);
                 if (_peers.TryGetValue(peer, out var entry))
-                    PromoteConnection(entry); // a neighbor's connection must not linger
+                    PromoteConnection(entry); // keep the new neighbor's connection from being closed as unused
                 break;
             case GossipEvent.NeighborDown { Peer: var peer }:
                 GossipLog.NeighborDown(_context.Logger, peer, id);
@@ -130,7 +133,7 @@ internal sealed partial class GossipDriver
 
         if (item is GossipEvent.NeighborUp or GossipEvent.NeighborDown)
         {
-            topic.Publish(_core.NeighborsOf(id)); // before a subscriber can read the event
+            topic.Publish(_core.NeighborsOf(id)); // update the neighbor list before subscribers see the event
             CountNeighbors();
         }
 

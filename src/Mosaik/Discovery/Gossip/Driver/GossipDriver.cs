@@ -8,15 +8,17 @@ using Lane = Mosaik.Discovery.Gossip.Driver.GossipInbox.Lane;
 namespace Mosaik.Discovery.Gossip.Driver;
 
 /// <summary>
-/// Runs the <see cref="GossipCore"/> on a single loop that handles inputs and timers, and applies the core's effects to peer connections.
+/// Runs the <see cref="GossipCore"/> state machine on a single event loop. The loop feeds inputs and timers to the core, and performs the
+/// network I/O that the core requests.
 /// </summary>
 /// <remarks>
-/// <para>The loop never waits for a peer. Messages go into bounded queues, and dials and streams run in background tasks that report
-/// through the <see cref="GossipInbox"/>. Each iteration handles a bounded number of accepted connections, commands, dial results, received
-/// messages and timers, in that order, so that none starves the others.</para> <para>Limits: four connections per peer, 64 queued messages
-/// per connection, 16 running and 256 queued dials. An idle connection is closed after 10 s if no topic needs the peer, or after 120 s if
-/// it was superseded or the peer never became a neighbor.</para> <para>The driver is also the handler for inbound connections of the
-/// announcement protocol.</para>
+/// <para>The loop never waits for a peer. Outgoing messages go into bounded queues. Connection attempts (dials) and streams run in
+/// background tasks, which post their results to the <see cref="GossipInbox"/>. Each iteration handles a bounded number of accepted
+/// connections, commands, dial results, received messages and timers, in that order, so that no input source starves the others.</para>
+/// <para>The limits are four connections per peer, 64 queued messages per connection, and 16 running plus 256 queued dials. An idle
+/// connection is closed after 10 s if no topic needs the peer. It is closed after 120 s if a newer connection has replaced it or the peer
+/// never became a neighbor.</para>
+/// <para>The driver also accepts inbound gossip connections.</para>
 /// </remarks>
 internal sealed partial class GossipDriver : IGossip, IProtocolHandler
 {

@@ -28,13 +28,13 @@ internal sealed class GossipInbox
     /// <summary>The action queues, in processing order. Received messages are processed after them.</summary>
     public enum Lane
     {
-        /// <summary>Accepted connections, shutdown.</summary>
+        /// <summary>Newly accepted connections and shutdown requests.</summary>
         Accepted,
 
         /// <summary>Calls made through topic handles.</summary>
         Commands,
 
-        /// <summary>Results of dials.</summary>
+        /// <summary>The results of outbound connection attempts.</summary>
         Dials,
     }
 
@@ -51,7 +51,7 @@ internal sealed class GossipInbox
 
     public void Wake() => _signal.Set();
 
-    /// <summary>Waits until something was posted or <see cref="Wake"/> called.</summary>
+    /// <summary>Waits until an item is posted or <see cref="Wake"/> is called.</summary>
     public ValueTask<bool> WaitAsync() => _signal.WaitAsync();
 
     /// <summary>Rejects all further posts.</summary>

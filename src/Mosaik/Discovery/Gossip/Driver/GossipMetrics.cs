@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>The instruments <c>mosaik.discovery.gossip.*</c> of one network. Labels are built once.</summary>
+/// <summary>The <c>mosaik.discovery.gossip.*</c> metrics of one network. Frequently used tag lists are precomputed.</summary>
 internal sealed class GossipMetrics
 {
     private readonly GuardedGauge _neighbors;
@@ -53,7 +53,7 @@ internal sealed class GossipMetrics
             _messages.Add(1, _received[kind]);
     }
 
-    /// <summary>A message was handed to a connection's queue.</summary>
+    /// <summary>Counts a message when it is added to a connection's send queue.</summary>
     public void OnSent(GossipMessageKind kind)
     {
         if (_messages.Enabled)

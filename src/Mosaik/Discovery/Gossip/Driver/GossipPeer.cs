@@ -2,10 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>
-/// The driver's state for one peer. The peer is dialing if it has only a dial, active if it has a sending connection, and lingering if it
-/// has only other connections.
-/// </summary>
+/// <summary>The gossip connections to one peer, with any pending connection attempt (dial) and the messages that wait for it.</summary>
 internal sealed class GossipPeer(PeerId id)
 {
     public PeerId Id { get; } = id;
@@ -19,10 +16,13 @@ internal sealed class GossipPeer(PeerId id)
     /// <summary>The connection used for sending, if any.</summary>
     public GossipConnection? Sending { get; set; }
 
-    /// <summary>The superseded and lingering connections, oldest first.</summary>
+    /// <summary>The connections that are no longer used for sending, oldest first.</summary>
     public List<GossipConnection> Others { get; } = [];
 
-    /// <summary>Whether the peer was released during a dial, in which case the new connection will not be kept.</summary>
+    /// <summary>
+    /// Whether gossip stopped needing this peer while a dial was in progress. If so, the new connection sends the waiting messages and is
+    /// then closed when idle.
+    /// </summary>
     public bool IsReleased { get; set; }
 
     public bool IsEmpty => Dial is null && Sending is null && Others.Count == 0;

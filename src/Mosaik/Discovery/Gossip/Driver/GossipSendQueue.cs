@@ -4,7 +4,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>The outgoing messages of one connection. The loop enqueues without blocking, and a single sender task dequeues.</summary>
+/// <summary>
+/// The outgoing messages of one gossip connection. The gossip event loop enqueues without blocking, and a single sender task dequeues.
+/// </summary>
 /// <remarks>
 /// The sender dequeues all messages together, so that they share a write and packets. The first message after an idle period is sent
 /// immediately. Further broadcasts are batched until the interval elapses or the queue is half full. A membership message flushes the queue
@@ -30,7 +32,7 @@ internal sealed class GossipSendQueue
     /// <param name="capacity">The maximum number of messages.</param>
     /// <param name="interval">How long broadcasts are batched.</param>
     /// <param name="scheduler">Runs the sender's continuations.</param>
-    /// <param name="timeProvider">The clock of the interval.</param>
+    /// <param name="timeProvider">The clock that measures the batching interval.</param>
     public GossipSendQueue(int capacity, TimeSpan interval, TaskScheduler scheduler, TimeProvider timeProvider)
     {
         _capacity = capacity;
@@ -71,7 +73,7 @@ internal sealed class GossipSendQueue
     }
 
     /// <summary>Enqueues a message. In a full queue, a membership message evicts the oldest broadcast message.</summary>
-    /// <returns>False if this or another message was dropped.</returns>
+    /// <returns>False if the queue was full, so that either the new message or an older message was dropped.</returns>
     public bool Enqueue(Outgoing message)
     {
         bool nothingDropped = true, shouldWake;
@@ -98,7 +100,7 @@ internal sealed class GossipSendQueue
         return nothingDropped;
     }
 
-    /// <summary>Queues a marker that finishes all streams. Later messages open new streams.</summary>
+    /// <summary>Queues a marker that makes the sender gracefully close all outbound streams. Later messages open new streams.</summary>
     /// <param name="acknowledged">Completed when the peer has acknowledged all data or the connection has closed.</param>
     public void Finish(Completion? acknowledged = null)
     {

@@ -3,7 +3,7 @@ using Mosaik.Discovery.Gossip.Protocol;
 
 namespace Mosaik.Discovery.Gossip.Driver;
 
-/// <summary>The timers of the driver and the core. Timers with the same due time fire in the order in which they were set.</summary>
+/// <summary>The timer queue of the gossip event loop. Timers with the same due time fire in the order in which they were set.</summary>
 internal sealed class GossipTimers
 {
     private readonly PriorityQueue<Due, (TimeSpan At, long Number)> _heap = new();
@@ -28,7 +28,7 @@ internal sealed class GossipTimers
         return false;
     }
 
-    /// <summary>Either a driver action or a core timer. Exactly one is set.</summary>
+    /// <summary>The work to do when a timer fires: either a callback to run, or a protocol timer to pass to the gossip state machine.</summary>
     [StructLayout(LayoutKind.Auto)]
     internal readonly record struct Due(Action? Action, GossipEffect.Schedule? Timer);
 }

@@ -20,10 +20,10 @@ internal sealed class GossipTopic(GossipDriver driver, TopicId id, GossipEvents 
     /// <inheritdoc/>
     public IGossipEvents Events => events;
 
-    /// <summary>The event queue, as the concrete type that the loop writes to.</summary>
+    /// <summary>The same object as <see cref="Events"/>, typed so that the gossip event loop can post events to it.</summary>
     public GossipEvents Reader => events;
 
-    /// <summary>Set by the loop before the handle is given out.</summary>
+    /// <summary>The topic's shared state. The gossip event loop sets it before the subscriber receives this handle.</summary>
     public TopicState? State { get; set; }
 
     public bool IsDisposed => Volatile.Read(ref _disposed) != 0;

@@ -9,13 +9,13 @@ internal sealed class TopicState(TopicId id)
 
     public TopicId Id { get; } = id;
 
-    /// <summary>Owned by the loop.</summary>
+    /// <summary>The open handles of the topic. Accessed only by the gossip event loop.</summary>
     public List<GossipTopic> Handles { get; } = [];
 
-    /// <summary>Owned by the loop.</summary>
+    /// <summary>The subscribers' event queues. Accessed only by the gossip event loop.</summary>
     public List<GossipEvents> Readers { get; } = [];
 
-    /// <summary>Written by the loop and readable from any thread.</summary>
+    /// <summary>A snapshot of the current neighbors, which any thread can read.</summary>
     public IReadOnlyCollection<PeerId> Neighbors => Volatile.Read(ref _neighbors);
 
     public void Publish(PeerId[] neighbors) => Volatile.Write(ref _neighbors, neighbors);

@@ -5,8 +5,9 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>A dictionary that tracks insertion order, for entries that all have the same time to live.</summary>
 /// <remarks>
-/// It uses a hash table and a key queue with no allocation per entry, because there may be tens of thousands. Removing or replacing an
-/// entry leaves a stale slot in the queue. Stale slots are skipped at the front, and compacted when they outnumber the entries.
+/// The map may hold tens of thousands of entries, so it avoids per-entry allocations by combining a hash table with a queue of keys.
+/// Removing or replacing an entry leaves a stale slot in the queue. Stale slots are discarded when they reach the front, and the queue is
+/// compacted when they outnumber the live entries.
 /// </remarks>
 internal sealed class AgedMap<TKey, TValue>
     where TKey : notnull
@@ -66,7 +67,7 @@ internal sealed class AgedMap<TKey, TValue>
         return false;
     }
 
-    /// <summary>Removes the entries that are at least as old as this.</summary>
+    /// <summary>Removes the entries whose age is at least <paramref name="age"/>.</summary>
     public void RemoveOlderThan(TimeSpan age, TimeSpan now)
     {
         while (TryPeekOldest(out var key, out var since) && now - since >= age)

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Frames on a gossip stream: 4 bytes of big-endian length, then postcard.</summary>
+/// <summary>Encodes and decodes gossip frames. A frame is a 4-byte big-endian length followed by a postcard-encoded message.</summary>
 internal static class GossipCodec
 {
     /// <summary>The size of the length prefix.</summary>
@@ -13,7 +13,9 @@ internal static class GossipCodec
 
     private const uint Layers = 2, MembershipMessages = 6, BroadcastMessages = 4;
 
-    /// <summary>The size of a broadcast's tags, id and scope at round 0, excluding the content's length prefix.</summary>
+    /// <summary>
+    /// The encoded size of a broadcast's two type tags, message id, scope and initial hop count. Excludes the content's length prefix.
+    /// </summary>
     private const int BroadcastOverhead = 1 + 1 + UniqueId.Length + 1 + 1;
 
     /// <summary>Encodes the first frame of a stream, which names its topic.</summary>
@@ -53,13 +55,15 @@ internal static class GossipCodec
         }
     }
 
-    /// <summary>Whether a payload of this length may be sent. The receive limit is one byte higher.</summary>
+    /// <summary>
+    /// Whether a payload of this length may be sent. Sent payloads must be shorter than the limit, although received payloads may equal it.
+    /// </summary>
     public static bool MaySend(int payloadLength, int maxMessageSize) => payloadLength < maxMessageSize;
 
-    /// <summary>The largest content of a broadcast at round 0.</summary>
+    /// <summary>Returns the maximum content size, in bytes, for a broadcast that this node originates.</summary>
     public static int MaxContent(GossipScope scope, int maxMessageSize)
     {
-        var available = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // the neighbor scope has no round
+        var available = maxMessageSize - 1 - BroadcastOverhead + (scope.IsSwarm ? 0 : 1); // neighbor-only broadcasts have no hop count
         var length = available - 1;
         while (length + VarintLength(length) > available)
             length--;

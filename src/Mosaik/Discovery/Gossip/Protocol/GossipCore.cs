@@ -4,13 +4,14 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>
-/// The gossip of one node as a pure state machine: inputs and time go in, <see cref="Effects"/> come out.
+/// The gossip protocol as a state machine without I/O. The caller (the driver) supplies inputs and the current time, and performs the
+/// actions listed in <see cref="Effects"/>.
 /// </summary>
 /// <remarks>
-/// <para>All topics share the node's connections. A peer is disconnected when the last topic that uses it releases it. Only
-/// <see cref="Join"/> creates a topic. Inputs for unknown topics are dropped, so a node never responds in a topic that it has not
-/// joined.</para> <para>After each call, the driver must apply the effects in order and clear them. It must pass every scheduled timer to
-/// <see cref="OnTimer"/>, and never early.</para>
+/// <para>All topics share the node's connections, so a peer is disconnected only when no topic needs it. Only <see cref="Join"/> creates a
+/// topic. Inputs for unknown topics are dropped, so a node never responds in a topic that it has not joined.</para>
+/// <para>After each call, the driver must perform the effects in order and clear the list. The driver must pass every scheduled timer to
+/// <see cref="OnTimer"/>, no earlier than its due time.</para>
 /// </remarks>
 internal sealed class GossipCore
 {
@@ -27,7 +28,7 @@ internal sealed class GossipCore
     /// <param name="me">This node.</param>
     /// <param name="myData">The peer data that this node advertises, or null for none.</param>
     /// <param name="options">Settings.</param>
-    /// <param name="random">The random source from which each topic forks its own.</param>
+    /// <param name="random">The random source that seeds each topic's random number generator.</param>
     /// <param name="upstreamExact">Whether to behave exactly like iroh-gossip. Only the simulator sets this.</param>
     public GossipCore(PeerId me, PeerData? myData, GossipOptions options, RandomSource random, bool upstreamExact = false)
     {
@@ -38,22 +39,22 @@ internal sealed class GossipCore
         _upstreamExact = upstreamExact;
     }
 
-    /// <summary>The measured round-trip times, which extend the timeouts.</summary>
+    /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
     public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
 
     /// <summary>The actions that the driver must perform, in order.</summary>
     public List<GossipEffect> Effects => _effects;
 
-    /// <summary>The number of peers from which a topic has received a message since they connected.</summary>
+    /// <summary>The number of connected peers that have sent a message in any topic.</summary>
     public int TrackedPeerCount => _topicsOf.Count;
 
     /// <summary>Returns a topic for inspection, or null if it has not been joined.</summary>
     public TopicCore? Find(TopicId topic) => _topics.GetValueOrDefault(topic);
 
-    /// <summary>The neighbors in a topic, ascending.</summary>
+    /// <summary>Returns the neighbors in a topic, sorted by id.</summary>
     public PeerId[] NeighborsOf(TopicId topic) => Find(topic) is { } t ? [.. t.Membership.Active.Order()] : [];
 
-    /// <summary>Whether some topic needs connections with the peer.</summary>
+    /// <summary>Whether the peer is a neighbor in any topic.</summary>
     public bool IsNeighbor(PeerId peer) => _topics.Values.Any(t => t.Membership.IsActive(peer));
 
     /// <summary>Creates the topic if needed, and sends Join to the peers.</summary>
@@ -126,7 +127,7 @@ internal sealed class GossipCore
         _topicsOf.Remove(peer);
     }
 
-    /// <summary>Handles the close of the last connection to a peer that was already released.</summary>
+    /// <summary>Handles the expected close of the last connection to a peer, after the core has requested the disconnect.</summary>
     public void OnConnectionsEnded(PeerId peer)
     {
         foreach (var topic in _order)
@@ -147,7 +148,10 @@ internal sealed class GossipCore
             _topics[topic].UpdateMyData(data);
     }
 
-    /// <summary>Removes a topic's new DisconnectPeer effects, except where it was the last topic to use the peer.</summary>
+    /// <summary>
+    /// Filters the DisconnectPeer effects that a topic has added from index <paramref name="start"/> onward. An effect is kept only if no
+    /// other topic still uses the peer.
+    /// </summary>
     private void FilterDisconnects(TopicId topic, int start)
     {
         for (var i = start; i < _effects.Count; i++)

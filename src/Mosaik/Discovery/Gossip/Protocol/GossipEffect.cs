@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>An action that the gossip core requests. The driver must perform effects strictly in order.</summary>
+/// <summary>An action that the gossip state machine (the core) asks its I/O driver to perform. Effects must be performed in order.</summary>
 internal abstract record GossipEffect
 {
     private GossipEffect()
@@ -21,10 +21,10 @@ internal abstract record GossipEffect
     /// <summary>Release the peer's connections once the queued messages are sent.</summary>
     public sealed record DisconnectPeer(PeerId Peer) : GossipEffect;
 
-    /// <summary>Record a peer's addresses, which came from the peer or from a third party.</summary>
+    /// <summary>Record a peer's addresses. They were reported either by the peer itself or by another node.</summary>
     public sealed record PeerDataSeen(PeerId Peer, PeerData Data) : GossipEffect;
 
-    /// <summary>Count an input that the core rejected.</summary>
+    /// <summary>Record in the metrics that the core rejected an input.</summary>
     /// <param name="From">The sender.</param>
     /// <param name="Reason">The reason for the rejection.</param>
     public sealed record Refuse(PeerId From, GossipFault Reason) : GossipEffect;

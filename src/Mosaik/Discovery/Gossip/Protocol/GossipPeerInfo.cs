@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>A reference to a peer in a membership message: its id and, if known, its peer data.</summary>
+/// <summary>Describes a peer in a gossip membership message: the peer's id and, if known, its encoded addresses.</summary>
 internal readonly record struct GossipPeerInfo(PeerId Id, PeerData? Data)
 {
     /// <summary>The minimum encoded size in bytes.</summary>
@@ -27,7 +27,10 @@ internal readonly record struct GossipPeerInfo(PeerId Id, PeerData? Data)
             peer.Write(ref writer);
     }
 
-    /// <summary>Reads a list. Peers beyond the limit get only a structural check, because validating a public key is expensive.</summary>
+    /// <summary>
+    /// Reads a list of peers. Peers beyond <see cref="MaxPerMessage"/> are skipped without validating their ids, because public key
+    /// validation is expensive.
+    /// </summary>
     public static GossipPeerInfo[] ReadList(ref PostcardReader reader)
     {
         var count = reader.ReadCount(int.MaxValue, MinimumSize);

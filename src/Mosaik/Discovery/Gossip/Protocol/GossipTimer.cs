@@ -2,14 +2,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>A topic's timer. The driver passes it back to the core when it is due. Timers are never canceled.</summary>
+/// <summary>
+/// A timer that the gossip state machine has scheduled for a topic. The state machine receives it back when it is due. Timers are never
+/// canceled.
+/// </summary>
 internal abstract record GossipTimer
 {
     private GossipTimer()
     {
     }
 
-    /// <summary>Starts the next shuffle.</summary>
+    /// <summary>Starts the next HyParView shuffle, which exchanges known peers with a random node.</summary>
     public sealed record DoShuffle : GossipTimer;
 
     /// <summary>A neighbor request to a peer from the passive view times out.</summary>

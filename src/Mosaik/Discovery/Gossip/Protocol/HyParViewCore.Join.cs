@@ -9,7 +9,8 @@ internal sealed partial class HyParViewCore
     {
         if (joiner == _me && !_upstreamExact)
             return;
-        // A neighbor that joins again has restarted and expects a reply, even if a request to its previous run is still pending.
+        // A Join from an existing neighbor means that the neighbor has restarted. Clear any request that is still pending from before the
+        // restart, because a pending request would suppress the reply.
         if (_active.Contains(joiner) && !_upstreamExact)
         {
             _pending.Remove(joiner);

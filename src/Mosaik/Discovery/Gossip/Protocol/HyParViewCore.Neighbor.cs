@@ -2,7 +2,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Handles Neighbor and Disconnect.
+// Handles the Neighbor and Disconnect messages. A Neighbor message serves both as a request to become neighbors and as the reply that
+// accepts.
 internal sealed partial class HyParViewCore
 {
     private void OnNeighbor(PeerId from, NeighborMessage message)
@@ -10,7 +11,8 @@ internal sealed partial class HyParViewCore
         Touch(from);
         var isReply = _pending.Remove(from) && !TryAcceptRepeatedRequest(from);
         _answered.Remove(from);
-        // A late reply crossed our Disconnect. The peer will process that next and drop us, so it must not become a neighbor.
+        // A reply is late if this node sent Disconnect while the reply was in flight. The peer will drop this node when the Disconnect
+        // arrives, so do not add the peer as a neighbor.
         var isLate = _lateReplyExpected.Remove(from) && !isReply && !_active.Contains(from);
         var data = LimitPeerData(from, message.Data);
         if (isLate || !AddActive(from, data, message.Priority, isReply ? Reply.None : Reply.ToRequest))
@@ -36,8 +38,8 @@ internal sealed partial class HyParViewCore
     }
 
     /// <summary>
-    /// Sends Disconnect, once per shuffle interval, to a peer that wrongly treats us as a neighbor. It has either missed our Disconnect or
-    /// mistaken a late reply for acceptance.
+    /// Sends Disconnect to a peer that wrongly treats this node as a neighbor, at most once per shuffle interval. Such a peer has either
+    /// missed an earlier Disconnect or mistaken a late reply for an acceptance.
     /// </summary>
     private void DisconnectIfNotNeighbor(PeerId peer)
     {
@@ -49,9 +51,9 @@ internal sealed partial class HyParViewCore
     }
 
     /// <summary>
-    /// Decides whether a second Neighbor from a peer that we have answered is a new request. The peer may have dropped us unnoticed, and
-    /// then needs a reply. Only one repeat per shuffle interval is answered, because two nodes that mistake replies for requests would
-    /// loop.
+    /// Decides whether to treat a Neighbor message as a new request, although this node has already replied to the sender. The sender may
+    /// have dropped this node without notice, and then needs another reply. Each peer gets at most one such reply per shuffle interval.
+    /// Otherwise two nodes that mistake replies for requests would reply to each other indefinitely.
     /// </summary>
     private bool TryAcceptRepeatedRequest(PeerId peer) =>
         !_upstreamExact && _answered.Contains(peer) && _repeatedRequests.Count < MaxRemembered && _repeatedRequests.Add(peer);

@@ -2,12 +2,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Shuffles, which refresh the passive views.
+// Handles shuffles, in which two nodes exchange samples of known peers to refresh their passive views (their standby peers).
 internal sealed partial class HyParViewCore
 {
     private void DoShuffle()
     {
-        _refused.Clear(); // those peers may have a free slot by now
+        _refused.Clear(); // peers that refused a neighbor request may have capacity by now
         _repeatedRequests.Clear();
         _lateReplyExpected.Clear();
         _disconnectSent.Clear();
@@ -62,12 +62,12 @@ internal sealed partial class HyParViewCore
     }
 
     /// <summary>
-    /// Trims a list to fit one frame. Ids have priority over peer data, and later items over earlier ones, because a shuffle lists its
-    /// sender last.
+    /// Trims a peer list to fit in one frame. Peer data (addresses) is dropped before whole peers are. Trimming starts at the front of the
+    /// list, because the last item of a shuffle describes its originator.
     /// </summary>
     private List<GossipPeerInfo> TrimToFrame(List<GossipPeerInfo> nodes, int fixedSize)
     {
-        var available = _options.MaxMessageSize - 1 - fixedSize - 1; // a count below 128 takes one byte
+        var available = _options.MaxMessageSize - 1 - fixedSize - 1; // the last 1 is the list's one-byte count prefix
         var fitting = Math.Min(nodes.Count, available / GossipPeerInfo.MinimumSize);
         if (fitting < nodes.Count)
             nodes.RemoveRange(0, nodes.Count - fitting);
@@ -76,7 +76,7 @@ internal sealed partial class HyParViewCore
         {
             if (nodes[i].Data is not { } data)
                 continue;
-            available -= data.Length + 2; // stored data has at most 1024 bytes, so its length prefix has at most two
+            available -= data.Length + 2; // the length prefix needs at most two bytes, because peer data is limited to 1024 bytes
             if (available < 0)
             {
                 available += data.Length + 2;

@@ -2,10 +2,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Updates the active and passive views.
+// Updates the active view (the connected neighbors) and the passive view (the standby peers).
 internal sealed partial class HyParViewCore
 {
-    /// <summary>The number of peers sent to a dropped neighbor, so that it can find a replacement.</summary>
+    /// <summary>The number of peers that are suggested to a dropped neighbor, so that it can find a replacement.</summary>
     private const int ReplacementPeerCount = 7;
 
     /// <summary>The reply to send to a new neighbor.</summary>
@@ -14,10 +14,10 @@ internal sealed partial class HyParViewCore
         /// <summary>No reply, because the peer's message was itself a reply.</summary>
         None,
 
-        /// <summary>A reply to a Join, which the peer confirms in turn.</summary>
+        /// <summary>A reply to a Join message. The peer confirms it with its own Neighbor message.</summary>
         ToJoin,
 
-        /// <summary>A reply to a neighbor request. It completes the exchange, unless the peer no longer has the request pending.</summary>
+        /// <summary>A reply to a neighbor request. The peer sends nothing further, unless its request is no longer pending.</summary>
         ToRequest,
     }
 
@@ -113,12 +113,12 @@ internal sealed partial class HyParViewCore
             return;
         AddPassive(peer, _peerData.GetValueOrDefault(peer));
         if (reason != RemovalReason.ConnectionClosed)
-            _aliveMarks.Add(peer); // the upcoming close does not mean that the peer failed
+            _aliveMarks.Add(peer); // keep the peer in the passive view when its connection closes
     }
 
     /// <summary>
-    /// Clears the pending exchange with a removed neighbor, so that its next Neighbor counts as a request. The exception is a reply that
-    /// must already be in flight, which is recorded as late.
+    /// Clears the handshake state of a removed neighbor, so that the peer's next Neighbor message is treated as a new request. If the peer
+    /// was evicted while its reply was outstanding, records that the next message is a late reply instead.
     /// </summary>
     private void CloseExchange(PeerId peer, RemovalReason reason)
     {
@@ -151,9 +151,9 @@ internal sealed partial class HyParViewCore
     }
 
     /// <summary>
-    /// A refusal is remembered until the next shuffle. Each refusal includes a ShuffleReply that triggers another request, so a few peers
-    /// with full views would otherwise cause a message loop. An isolated node is exempt, because its high-priority requests are never
-    /// refused.
+    /// Whether the peer has refused a neighbor request since the last shuffle, and should not be asked again. Each refusal comes with a
+    /// ShuffleReply, which triggers another request, so asking the same peers again would cause a message loop. Always false if this node
+    /// has no neighbors, because its requests then have high priority and cannot be refused.
     /// </summary>
     private bool HasRefused(PeerId peer) => !_upstreamExact && _active.Count > 0 && _refused.Contains(peer);
 }

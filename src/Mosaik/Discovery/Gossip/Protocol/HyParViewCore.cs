@@ -8,16 +8,20 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <summary>The membership layer of one topic: HyParView (Leitão, Pereira, Rodrigues 2007), as implemented by iroh-gossip.</summary>
 /// <remarks>
 /// <para>Every node has a small, symmetric <em>active view</em> of connected neighbors and a larger <em>passive view</em> of standby peers.
-/// A joining node sends Join to one node, which accepts it and starts random walks (ForwardJoin). The node at the end of each walk sends it
-/// Neighbor. A lost neighbor is replaced from the passive view, which a shuffle refreshes every minute.</para> <para>Unlike in the paper,
-/// the end of a walk adds the joining node only after it replies, so every neighbor was reachable. A Neighbor that arrives while ours is
-/// pending counts as the reply, unless ours was itself a reply.</para> <para>These additions to iroh-gossip can be disabled for comparison.
-/// The local id never enters a view. A peer that is both active and pending counts once. A neighbor that rejoins during its first exchange
-/// gets a reply. A peer that has refused is not asked again before the next shuffle.</para> <para>If a neighbor is dropped while its reply
-/// is in flight, iroh-gossip accepts the reply and creates a permanent one-sided link. This class rejects the late reply, clears pending
-/// exchanges on removal, and sends Disconnect (once per shuffle) to peers that wrongly treat it as a neighbor.</para> <para>The class does
-/// no I/O. Apply the effects in order after each call. Pass timers to <see cref="OnTimer"/>, and failed connections to
-/// <see cref="OnPeerDisconnected"/>.</para>
+/// A joining node sends Join to one node, which accepts it and starts random walks (ForwardJoin). The last node of each walk sends a
+/// Neighbor request to the joining node. A lost neighbor is replaced from the passive view. Every minute, a shuffle refreshes the passive
+/// view.</para>
+/// <para>Unlike in the paper, the last node of a walk adds the joining node only after receiving a reply, which proves reachability.
+/// Requests and replies use the same Neighbor message. An incoming Neighbor message counts as a reply if this node has a pending request to
+/// the sender.</para>
+/// <para>This class adds the following rules, which are disabled when simulations emulate iroh-gossip. The local id is never added to a
+/// view. A peer that is both active and pending uses only one active view slot. A neighbor that sends Join again during the handshake gets
+/// a new reply. A peer that has refused a request is not asked again before the next shuffle.</para>
+/// <para>If a neighbor is dropped while its reply is in flight, iroh-gossip accepts the reply and creates a permanent one-sided link. This
+/// class instead rejects the late reply and clears the handshake state of removed neighbors. It also sends Disconnect, once per shuffle
+/// interval, to peers that wrongly treat this node as a neighbor.</para>
+/// <para>The class does no I/O. After each call, perform the requested actions (effects) in order. Pass timers to <see cref="OnTimer"/>,
+/// and report failed connections to <see cref="OnPeerDisconnected"/>.</para>
 /// </remarks>
 internal sealed partial class HyParViewCore
 {
@@ -35,7 +39,7 @@ internal sealed partial class HyParViewCore
     private readonly HashSet<PeerId> _pending = [];
     private readonly HashSet<PeerId> _aliveMarks = [];
     private readonly HashSet<PeerId> _refused = [];
-    private readonly HashSet<PeerId> _answered = []; // pending peers to which our Neighbor was a reply; they need not respond
+    private readonly HashSet<PeerId> _answered = []; // the subset of _pending that was sent a reply, not a request
     private readonly HashSet<PeerId> _repeatedRequests = [];
     private readonly HashSet<PeerId> _lateReplyExpected = [];
     private readonly HashSet<PeerId> _disconnectSent = [];
@@ -56,7 +60,7 @@ internal sealed partial class HyParViewCore
         _maxPeerData = PeerData.LimitFor(options.MaxMessageSize);
     }
 
-    /// <summary>The measured round-trip times, which extend the timeouts.</summary>
+    /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
     public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
 
     /// <summary>The active view (the neighbors), oldest first.</summary>
@@ -124,7 +128,7 @@ internal sealed partial class HyParViewCore
         Finish();
     }
 
-    /// <summary>Checks the sender of a broadcast message, which must be a neighbor.</summary>
+    /// <summary>Called for each broadcast message. Disconnects the sender if it is not a neighbor.</summary>
     public void OnBroadcastFrom(PeerId from) => DisconnectIfNotNeighbor(from);
 
     public void OnTimer(GossipTimer timer)
@@ -162,8 +166,8 @@ internal sealed partial class HyParViewCore
     }
 
     /// <summary>
-    /// Handles the expected close of a released peer's last connection. The peer stays in the passive view, but pending exchanges are
-    /// cleared.
+    /// Handles the expected close of the last connection to a peer that is no longer needed. The peer stays in the passive view, but its
+    /// handshake state is cleared.
     /// </summary>
     public void OnConnectionsEnded(PeerId peer)
     {
@@ -178,7 +182,10 @@ internal sealed partial class HyParViewCore
     /// <summary>Sets the peer data that this node advertises.</summary>
     public void UpdateMyData(PeerData data) => _myData = data;
 
-    /// <summary>Leaves the topic and sends the neighbors replacement peers, without raising NeighborDown. This must be the last call.</summary>
+    /// <summary>
+    /// Leaves the topic without raising NeighborDown events. Each neighbor is sent a list of possible replacements. This must be the last
+    /// call.
+    /// </summary>
     public void Quit()
     {
         foreach (var peer in _active.Items.ToArray())

@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Advertises payloads to a lazy neighbor, which can request them with Graft.</summary>
+/// <summary>
+/// The PlumTree IHave message. It lists payload ids for a neighbor that is not sent full payloads. The neighbor can request a missing
+/// payload with Graft.
+/// </summary>
 /// <param name="Items">The payloads.</param>
 internal sealed record IHaveMessage(IReadOnlyList<AdvertisedPayload> Items) : GossipMessage
 {

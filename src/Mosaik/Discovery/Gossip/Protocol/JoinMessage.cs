@@ -3,7 +3,7 @@ using Mosaik.Postcard;
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>The first message of a node that wants to join a topic.</summary>
-/// <param name="Data">The sender's peer data.</param>
+/// <param name="Data">The sender's encoded addresses.</param>
 internal sealed record JoinMessage(PeerData? Data) : GossipMessage
 {
     /// <inheritdoc/>

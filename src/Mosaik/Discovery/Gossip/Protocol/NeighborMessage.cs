@@ -4,7 +4,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>A request to become neighbors, or the reply that accepts it.</summary>
 /// <param name="Priority">Determines whether the request may be refused.</param>
-/// <param name="Data">The sender's peer data.</param>
+/// <param name="Data">The sender's encoded addresses.</param>
 internal sealed record NeighborMessage(NeighborPriority Priority, PeerData? Data) : GossipMessage
 {
     /// <inheritdoc/>

@@ -3,7 +3,9 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <summary>The data that a peer advertises about itself. It is opaque to the gossip protocol.</summary>
 internal sealed class PeerData : IEquatable<PeerData>
 {
-    /// <summary>The maximum number of bytes stored per peer. A small frame limit lowers it.</summary>
+    /// <summary>
+    /// The maximum number of bytes stored per peer. <see cref="LimitFor"/> returns a lower limit if gossip messages are small.
+    /// </summary>
     public const int MaxStored = 1024;
 
     private readonly byte[] _bytes;
@@ -15,7 +17,9 @@ internal sealed class PeerData : IEquatable<PeerData>
 
     public int Length => _bytes.Length;
 
-    /// <summary>Returns the size limit with which every message that carries one peer's data fits in a frame.</summary>
+    /// <summary>
+    /// Returns the maximum size of peer data, chosen so that any message about a single peer fits within <paramref name="maxMessageSize"/>.
+    /// </summary>
     public static int LimitFor(int maxMessageSize) => Math.Min(MaxStored, maxMessageSize - 64);
 
     /// <inheritdoc/>

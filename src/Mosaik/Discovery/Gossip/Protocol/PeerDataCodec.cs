@@ -12,7 +12,8 @@ internal static class PeerDataCodec
     private const int MinimumAddressSize = 1 + 4 + 1;
 
     /// <summary>
-    /// Encodes the local address with up to 16 UDP addresses. If the result is too long, drops addresses from the end, and then the relay.
+    /// Encodes the local relay URL and up to 16 UDP addresses. If the result is too long, omits UDP addresses starting with the last one,
+    /// and finally omits the relay URL.
     /// </summary>
     public static PeerData Encode(EndpointAddress address, int maxLength = PeerData.MaxStored)
     {

@@ -2,7 +2,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-// Receives, caches and requests payloads.
+// Receives, caches and requests payloads. Eager neighbors form the broadcast tree and are sent full payloads. Lazy neighbors are sent only
+// payload ids (IHave). Graft makes a link eager, and Prune makes it lazy. A payload's "round" is its hop count.
 internal sealed partial class PlumTreeCore
 {
     private void OnBroadcast(PeerId from, BroadcastMessage message, TimeSpan now)
@@ -25,7 +26,7 @@ internal sealed partial class PlumTreeCore
         _effects.Emit(new GossipEvent.Received(message.Content, message.Scope, from));
     }
 
-    /// <summary>Caches and forwards a swarm payload that has not been seen before.</summary>
+    /// <summary>Caches a newly received payload and forwards it to the other neighbors.</summary>
     private void OnNew(PeerId from, BroadcastMessage message, TimeSpan now)
     {
         UpdatePruningPayload(message.Id, now);
@@ -47,7 +48,10 @@ internal sealed partial class PlumTreeCore
             Optimize(from, round, sources!); // not null: Remove returned true
     }
 
-    /// <summary>Switches the eager link to a neighbor that advertised the payload with a much lower hop count.</summary>
+    /// <summary>
+    /// Shortens the broadcast tree. If another neighbor advertised the payload with a much lower hop count, grafts the link to that
+    /// neighbor and prunes the link that delivered the payload.
+    /// </summary>
     private void Optimize(PeerId from, ushort round, List<Source> sources)
     {
         Source? best = null;
@@ -68,7 +72,10 @@ internal sealed partial class PlumTreeCore
         Prune(from);
     }
 
-    /// <summary>Selects the payload whose duplicates may prune links: the one with the smallest id in the current window.</summary>
+    /// <summary>
+    /// Tracks the payload with the smallest id in the current pruning window. Only duplicates of that payload trigger Prune, because
+    /// pruning for several concurrent payloads could split the tree.
+    /// </summary>
     private void UpdatePruningPayload(MessageId id, TimeSpan now)
     {
         if (_pruningPayload is { } other && now - _pruningSince < PruningWindow && other.Value < id.Value)
@@ -103,8 +110,8 @@ internal sealed partial class PlumTreeCore
     }
 
     /// <summary>
-    /// Allows eight hops (four round trips), because a tree path may be that much longer than the IHave's path before it is worth
-    /// replacing.
+    /// Returns how long to wait for an advertised payload before requesting it. The delay includes four round trips (eight hops), because
+    /// the payload's path through the tree can be that much longer than the advertisement's path without needing replacement.
     /// </summary>
     private TimeSpan GetFirstGraftDelay() => _options.GraftTimeout1 + (4 * RoundTrips.Largest(_eager.Concat(_lazy)));
 

@@ -7,15 +7,19 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>The broadcast layer of one topic: PlumTree (Leitão, Pereira, Rodrigues 2007), as implemented by iroh-gossip.</summary>
 /// <remarks>
-/// <para>Payloads are pushed to <em>eager</em> neighbors and only advertised (IHave) to <em>lazy</em> ones. A duplicate payload makes its
-/// link lazy on both sides (Prune), so the eager links converge to a tree. An advertised payload that does not arrive is requested (Graft),
-/// which makes that link eager and repairs the tree. A much shorter advertised path replaces the payload's path.</para> <para>Each payload
-/// detects a cycle of eager links at a different link, the one farthest from its sender. If concurrent payloads all pruned there, the tree
-/// would split and grafts would create new cycles. Therefore only the payload with the smallest id of the last second may prune, a choice
-/// that needs no coordination. Other duplicates are just dropped.</para> <para>Report membership changes with <see cref="OnNeighborUp"/>
-/// and <see cref="OnNeighborDown"/>, apply the effects in order after each call, and pass timers to <see cref="OnTimer"/>. A non-neighbor
-/// can deliver a payload but is otherwise ignored, except when iroh-gossip is emulated exactly.</para> <para>Limits: 65,536 ids for 90 s,
-/// 16 MiB of payloads for 30 s, and 4096 missing payloads with 8 sources each. The oldest are evicted first.</para>
+/// <para>Full payloads are pushed to <em>eager</em> neighbors. <em>Lazy</em> neighbors receive only an advertisement (IHave). When a node
+/// receives a duplicate payload, it makes that link lazy on both sides (Prune), so the eager links converge to a tree. When an advertised
+/// payload does not arrive, the node requests it (Graft), which makes that link eager and repairs the tree. A node also switches to a lazy
+/// link if advertisements show that its path is much shorter.</para>
+/// <para>In a cycle of eager links, the duplicate appears on the link that is farthest from the payload's author. Concurrent payloads from
+/// different authors would thus prune different links of the same cycle. That would split the tree, and the repairs would create new
+/// cycles. To prevent this, only one payload may trigger Prune: the payload with the smallest id seen in the last second. All nodes make
+/// this choice without coordination. Duplicates of other payloads are simply dropped.</para>
+/// <para>Report membership changes with <see cref="OnNeighborUp"/> and <see cref="OnNeighborDown"/>, and pass timers to
+/// <see cref="OnTimer"/>. After each call, perform the requested actions (effects) in order. Payloads from non-neighbors are accepted, but
+/// their other messages are ignored unless iroh-gossip is being emulated.</para>
+/// <para>The class keeps up to 65,536 message ids for 90 s and 16 MiB of payloads for 30 s. It tracks up to 4096 missing payloads with 8
+/// sources each. The oldest items are evicted first.</para>
 /// </remarks>
 internal sealed partial class PlumTreeCore
 {
@@ -25,12 +29,14 @@ internal sealed partial class PlumTreeCore
     /// <summary>The maximum number of payloads tracked as advertised but not received.</summary>
     internal const int MaxMissing = 4096;
 
-    /// <summary>The maximum number of sources per missing payload.</summary>
+    /// <summary>The maximum number of advertising neighbors remembered for each missing payload.</summary>
     internal const int MaxSources = 8;
 
     internal const long MaxCachedBytes = 16 * 1024 * 1024;
 
-    /// <summary>How long a payload stays selected for pruning. This exceeds the time that it needs to reach all nodes.</summary>
+    /// <summary>
+    /// How long one payload keeps the exclusive right to trigger Prune. This is longer than a payload needs to reach all nodes.
+    /// </summary>
     private static readonly TimeSpan PruningWindow = TimeSpan.FromSeconds(1);
 
     private readonly GossipOptions _options;
@@ -57,7 +63,7 @@ internal sealed partial class PlumTreeCore
         _effects = effects;
     }
 
-    /// <summary>The measured round-trip times, which extend the timeouts.</summary>
+    /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
     public RoundTrips RoundTrips { get; init; } = RoundTrips.None;
 
     /// <summary>The neighbors that receive full payloads.</summary>
@@ -207,7 +213,8 @@ internal sealed partial class PlumTreeCore
         if (_dispatchScheduled)
             return;
         _dispatchScheduled = true;
-        // A single IHave is sent promptly. Under load they are batched, because they would otherwise dominate the message count.
+        // Send advertisements promptly when traffic is low. Under load, batch them, because they would otherwise make up most of the
+        // messages.
         var wait = _upstreamExact || now + _options.DispatchTimeout >= _nextDispatch
             ? _options.DispatchTimeout
             : _nextDispatch - now;

@@ -2,7 +2,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Asks a neighbor to send IHave instead of payloads, which removes the link from the broadcast tree.</summary>
+/// <summary>
+/// The PlumTree Prune message. It asks a neighbor to send only payload ids (IHave) instead of full payloads, which removes the link from
+/// the broadcast tree.
+/// </summary>
 internal sealed record PruneMessage : GossipMessage
 {
     public static PruneMessage Instance { get; } = new();

@@ -2,11 +2,14 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Stores the ids of recent broadcasts for deduplication and, for a shorter time, their payloads for Graft requests.</summary>
+/// <summary>
+/// Stores the ids of recent broadcasts to detect duplicates. Also caches their payloads for a shorter time, so that neighbors can request
+/// payloads that they missed.
+/// </summary>
 /// <remarks>
-/// This is a ring buffer in age order, indexed by a chained hash table. It allocates nothing per entry, because each of many nodes in a
-/// process may hold tens of thousands. Reinserting an id leaves a vacant slot, which is reclaimed when it becomes the oldest or the ring is
-/// full.
+/// This is a ring buffer in age order, indexed by a chained hash table. It avoids per-entry allocations, because a process may host many
+/// nodes with tens of thousands of entries each. Reinserting an id leaves its old slot vacant. A vacant slot is reclaimed when it becomes
+/// the oldest slot or when the ring is full.
 /// </remarks>
 internal sealed class RecentPayloads
 {
@@ -15,7 +18,7 @@ internal sealed class RecentPayloads
     private const int Vacant = -2;
 
     private Entry[] _ring = [];
-    private int[] _buckets = []; // the first slot of each chain, plus one
+    private int[] _buckets = []; // the 1-based slot index of each chain's first entry, or 0 if the chain is empty
     private long _oldest;
     private long _oldestCached;
     private long _next;
@@ -158,7 +161,7 @@ internal sealed class RecentPayloads
             _oldest++;
     }
 
-    /// <summary>Compacts the ring, and grows it by half unless compaction frees a quarter of it.</summary>
+    /// <summary>Removes the vacant slots from the ring. If the ring would still be more than 75% full, also grows it by 50%.</summary>
     private void Rebuild()
     {
         var former = _ring;

@@ -3,13 +3,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>
-/// Provides round-trip times for a topic's timeouts. A timeout shorter than the round trip would request payloads that are still in flight,
-/// so each would arrive two or three times.
+/// Provides the round-trip times that are added to gossip timeouts. With a timeout shorter than the round trip, a node would request
+/// payloads that are still in flight, and would receive each payload two or three times.
 /// </summary>
-/// <param name="measured">The round-trip time of the connection with a peer; null if there is none.</param>
+/// <param name="measured">Returns the round-trip time to a peer, or null if there is no connection.</param>
 internal sealed class RoundTrips(Func<PeerId, TimeSpan?> measured)
 {
-    /// <summary>The cap keeps one distant or stalled neighbor from delaying tree repair.</summary>
+    /// <summary>
+    /// The upper limit for reported times, so that one distant or stalled neighbor cannot delay the repair of the broadcast tree.
+    /// </summary>
     private static readonly TimeSpan MaxRtt = TimeSpan.FromSeconds(1);
 
     /// <summary>Reports zero for all peers, which leaves the configured timeouts unchanged, as in iroh-gossip.</summary>

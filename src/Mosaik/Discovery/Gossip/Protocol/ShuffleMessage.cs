@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Carries a sample of peers along a random walk. The last node replies with a sample of the same size.</summary>
+/// <summary>
+/// The HyParView Shuffle message, which carries a sample of known peers along a random walk. The last node of the walk replies with an
+/// equally large sample of its own peers.
+/// </summary>
 /// <param name="Origin">The node that started the shuffle.</param>
 /// <param name="Nodes">The sample. Decoding keeps at most 32 peers.</param>
 /// <param name="Ttl">Hops left.</param>

@@ -2,7 +2,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Carries peers for the receiver's passive view. It is sent in reply to a shuffle, or to a neighbor that is being dropped.</summary>
+/// <summary>
+/// The HyParView ShuffleReply message, which carries peers for the receiver's passive view (its standby peers). It is sent in reply to a
+/// shuffle, and also to a neighbor that is being dropped.
+/// </summary>
 /// <param name="Nodes">The peers. Decoding keeps at most 32.</param>
 internal sealed record ShuffleReplyMessage(IReadOnlyList<GossipPeerInfo> Nodes) : GossipMessage
 {

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>A handful of peers in ascending order; enumerating them allocates nothing.</summary>
+/// <summary>A small sorted set of peer ids that can be enumerated without allocating.</summary>
 internal sealed class SortedPeers : IReadOnlyCollection<PeerId>
 {
     private readonly List<PeerId> _items = [];

@@ -6,8 +6,9 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 
 /// <summary>Combines the membership and broadcast layers of one topic.</summary>
 /// <remarks>
-/// After each membership step, its neighbor changes are passed to the broadcast layer in order. A disconnected peer is always reported to
-/// the broadcast layer. The only other coupling is that the broadcast layer checks whether a peer is a neighbor.
+/// After each call to the membership layer (HyParView), the resulting neighbor changes are passed to the broadcast layer (PlumTree) in
+/// order. A disconnected peer is reported to the broadcast layer even if it was not a neighbor. The broadcast layer can also ask the
+/// membership layer whether a peer is a neighbor.
 /// </remarks>
 internal sealed class TopicCore
 {

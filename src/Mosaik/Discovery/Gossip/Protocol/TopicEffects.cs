@@ -2,7 +2,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Gossip.Protocol;
 
-/// <summary>Appends the effects of one topic's layers to the shared effect list.</summary>
+/// <summary>
+/// Lets a topic's membership and broadcast layers request actions (effects) from the gossip driver. All topics append to the same list.
+/// </summary>
 internal sealed class TopicEffects(TopicId topic, List<GossipEffect> effects)
 {
     public void Send(PeerId peer, GossipMessage message) => effects.Add(new GossipEffect.Send(peer, topic, message));

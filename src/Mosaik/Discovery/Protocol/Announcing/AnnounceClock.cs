@@ -2,16 +2,19 @@ using Mosaik.Quic;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>Schedules the keep-alives of the local entry: one immediately, and then at jittered intervals.</summary>
+/// <summary>
+/// Schedules the periodic keep-alive announcements of this node's peer entry. The first is due immediately, and the rest follow at jittered
+/// intervals.
+/// </summary>
 internal sealed class AnnounceClock(DiscoveryOptions options, RandomSource random)
 {
-    /// <summary>The time of the next tick.</summary>
+    /// <summary>The time at which the next keep-alive is due.</summary>
     public TimeSpan Next { get; private set; }
 
-    /// <summary>Starts with a tick now.</summary>
+    /// <summary>Makes the first keep-alive due immediately.</summary>
     public void Start(TimeSpan now) => Next = now;
 
-    /// <summary>Returns whether a tick is due and, if so, schedules the next one.</summary>
+    /// <summary>Returns whether a keep-alive is due and, if so, schedules the next keep-alive.</summary>
     public bool TryTick(TimeSpan now)
     {
         if (now < Next)
@@ -20,7 +23,7 @@ internal sealed class AnnounceClock(DiscoveryOptions options, RandomSource rando
         return true;
     }
 
-    /// <summary>Uniform in [interval·(1−j), interval·(1+j)], not below zero.</summary>
+    /// <summary>Returns a nonnegative delay that is uniformly distributed between interval × (1 − jitter) and interval × (1 + jitter).</summary>
     public static TimeSpan Delay(TimeSpan interval, double jitter, double uniform01)
     {
         var delay = interval * (1 - jitter + (2 * jitter * uniform01));

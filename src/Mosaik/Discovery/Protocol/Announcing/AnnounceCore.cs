@@ -4,20 +4,25 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>A pure state machine that decides when to broadcast the local entry, and which peers to join to get gossip neighbors.</summary>
+/// <summary>
+/// A state machine without I/O that decides when to announce (broadcast) this node's peer entry, and which peers to join. Joining a peer
+/// means asking it to become a gossip neighbor. A node without neighbors is isolated.
+/// </summary>
 /// <remarks>
-/// <para>Announcing: each new version is broadcast immediately. A new neighbor triggers a rebroadcast of the same bytes. An entry older
-/// than 5 s (or half the tolerated clock skew) is refreshed first, so that receivers do not reject it as stale. Neighbors that appear
-/// within 100 ms of an announcement share one more at the end of that window. Nothing is queued while there are no neighbors, because the
-/// first one triggers an announcement. When partitions merge, the nodes of the smaller ones announce again
-/// (<see cref="OnDiscovered"/>).</para> <para>Joining: an isolated node joins all bootstrap peers and up to 16 random known peers,
-/// immediately and then with a backoff of 2 s to 60 s that resets when conditions change. Newly observed peers are joined as soon as the
-/// previous attempt is 500 ms old. After losing its last neighbor, a node also gives gossip 500 ms to find a replacement.</para> <para>Once
-/// the node has neighbors and the attempt is over, unanswered joins are withdrawn. Otherwise all nodes would join a late bootstrap peer
-/// simultaneously, and each join would evict a neighbor. The first nodes that sync with that peer join it (<see cref="OnReached"/>), and
-/// the others learn of it by gossip.</para> <para>An entry too large for gossip (<see cref="IsOversized"/>) is sent to neighbors through
-/// syncs, and the sync table refreshes all other peers.</para> <para>The neighbor set mirrors gossip's events, and is replaced after a lag.
-/// <see cref="AnnounceClock"/> schedules keep-alives, which arrive here as ordinary new versions.</para>
+/// <para>Each new version of the entry is announced immediately. The entry is also announced again for each new neighbor, at most once per
+/// 100 ms. If the entry is older than 5 s (or half the tolerated clock skew), it is first signed with a new version, so that receivers do
+/// not reject it as stale. An isolated node queues no announcements, because its first neighbor triggers one. When network partitions
+/// merge, the nodes on the smaller side announce again (<see cref="OnDiscovered"/>).</para>
+/// <para>An isolated node runs join rounds, with a backoff of 2 s to 60 s that is reset when conditions change. Each round joins all
+/// bootstrap peers and up to 16 random known peers. Between rounds, newly discovered peers are joined, at least 500 ms after the previous
+/// attempt. After losing its last neighbor, a node first gives gossip 500 ms to find a replacement.</para>
+/// <para>Once the node has neighbors, joins that stay unanswered for 500 ms are canceled. Otherwise, a bootstrap peer that starts late
+/// would receive joins from all nodes simultaneously, and each join would evict one of its neighbors. Instead, only the first nodes that
+/// sync catalogs with that peer join it (<see cref="OnReached"/>). The other nodes learn about it through gossip.</para>
+/// <para>If the entry is too large for gossip (<see cref="IsOversized"/>), this class requests catalog syncs with the neighbors instead.
+/// All other peers get the entry through periodic syncs.</para>
+/// <para>The neighbor set is maintained from gossip events, and is rebuilt if events were dropped. Keep-alives are scheduled by
+/// <see cref="AnnounceClock"/>, and reach this class as ordinary new versions.</para>
 /// </remarks>
 internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random)
 {
@@ -25,24 +30,24 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public const int MaxJoins = 16;
 
     /// <summary>
-    /// The maximum number of joins between two rounds. A first sync reveals all peers together, and each join causes random walks and may
-    /// evict a neighbor.
+    /// The maximum number of joins between two rounds. The first catalog sync discovers all peers simultaneously. Joining all of them would
+    /// be expensive, because each join is forwarded through the network and may evict a neighbor.
     /// </summary>
     public const int MaxJoinsBetweenRounds = 3;
 
-    /// <summary>Neighbors that appear within this time after an announcement share the next one.</summary>
+    /// <summary>The minimum time between an announcement and its repetition for new neighbors.</summary>
     public static readonly TimeSpan Window = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// How long to wait for a join, or for gossip to replace the last neighbor from its passive view, before joining more peers. Needless
-    /// joins cause churn, because they evict other nodes' neighbors.
+    /// How long to wait for a join to succeed, or for gossip to replace a lost last neighbor, before joining more peers. Unnecessary joins
+    /// cause churn, because they evict other nodes' neighbors.
     /// </summary>
     public static readonly TimeSpan AttemptTimeout = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The time that an announcement may need to reach all connected nodes.</summary>
     public static readonly TimeSpan PropagationTime = TimeSpan.FromSeconds(2);
 
-    /// <summary>The entry is announced again if more than one in this many peers missed it.</summary>
+    /// <summary>The entry is announced again if the fraction of peers that missed it exceeds 1 / ReannounceDivisor.</summary>
     private const int ReannounceDivisor = 4;
 
     private const double FirstBackoffSeconds = 2;
@@ -50,7 +55,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
 
     private readonly SortedSet<PeerId> _neighbors = [];
     private readonly HashSet<PeerId> _joined = [];
-    private readonly List<PeerId> _queuedJoins = []; // observed during an attempt
+    private readonly List<PeerId> _queuedJoins = []; // peers to join when the current attempt times out
     private readonly HashSet<PeerId> _pendingJoins = []; // joined while isolated, with no response yet
     private readonly HashSet<PeerId> _unreachable = [];
     private PeerVersion _published;
@@ -84,7 +89,9 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
 
     private TimeSpan NextJoin => _queuedJoins.Count > 0 ? Min(_rejoinAt, _attemptEnds) : _rejoinAt;
 
-    /// <summary>Starts joining after the topic was subscribed or resubscribed. Existing neighbors are reported afterward.</summary>
+    /// <summary>
+    /// Starts joining peers after the gossip topic was subscribed or resubscribed. Gossip then reports any existing neighbors as new.
+    /// </summary>
     public void OnSubscribed(DiscoveryTime now)
     {
         _started = true;
@@ -112,7 +119,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <param name="now">The current time.</param>
     public void OnNeighborUp(PeerId id, bool isKnown, DiscoveryTime now)
     {
-        // Gossip does not replay the announcements that a node missed while it had no neighbors.
+        // A node that was isolated needs a catalog sync, because gossip does not replay missed announcements.
         var wasIsolated = IsIsolated && _hasHadNeighbor;
         if (!_neighbors.Add(id))
             return;
@@ -146,7 +153,9 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             Effects.Refreshes.Add(AnyNeighbor());
     }
 
-    /// <summary>If the node is isolated, joins a newly observed or reached peer after the current attempt.</summary>
+    /// <summary>
+    /// Handles a newly discovered or reached peer. If this node is isolated, it joins the peer once the current join attempt has timed out.
+    /// </summary>
     public void OnObserved(PeerId id, DiscoveryTime now)
     {
         if (!_started || _hasLeft || !IsIsolated)
@@ -155,7 +164,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         if (_joined.Count < MaxJoinsBetweenRounds && _joined.Add(id))
             _queuedJoins.Add(id);
         JoinNext(now.Monotonic);
-        // This join replaces the immediate round. The next round follows after the initial backoff.
+        // Reset the backoff, counting this join as the first round. The next round follows after the initial backoff delay.
         _rejoinAt = Min(_rejoinAt, now.Monotonic + Jittered(FirstBackoffSeconds));
         _backoffSeconds = 2 * FirstBackoffSeconds;
     }
@@ -168,13 +177,13 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>
-    /// Handles a successful sync in either direction. A previously unreachable bootstrap peer is joined even if the node has neighbors,
-    /// because it may be on the other side of a partition.
+    /// Handles a successful inbound or outbound catalog sync. If the peer is a previously unreachable bootstrap peer, it is joined even if
+    /// this node has neighbors, because the peer may be on the other side of a partition.
     /// </summary>
     public void OnReached(PeerId id, DiscoveryTime now)
     {
         var wasUnreachable = _unreachable.Remove(id);
-        _pendingJoins.Remove(id); // gossip can reach it too, so keep the join
+        _pendingJoins.Remove(id); // the peer is reachable, so its join must not be canceled
         if (IsIsolated)
             OnObserved(id, now);
         else if (wasUnreachable && _started && !_hasLeft && !_neighbors.Contains(id))
@@ -182,8 +191,8 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>
-    /// Joins a Rust peer that has synced with us, if the active view has a free slot; one peer per attempt. Without working DNS, such a
-    /// peer cannot initiate joins.
+    /// Joins a Rust peer that has synced with this node, because Rust peers cannot initiate joins without working DNS. Does nothing if this
+    /// node has the maximum number of neighbors or another join attempt is in progress.
     /// </summary>
     public void OnRustPeerSynced(PeerId id, DiscoveryTime now)
     {
@@ -197,9 +206,9 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>
-    /// Counts a newly discovered peer that was already running at the last announcement, and therefore missed it. If more than a quarter of
-    /// all peers did, two partitions have merged and the local entry is announced again. Nodes of a much larger partition stay below that
-    /// threshold and rely on syncs.
+    /// Detects merged partitions. A newly discovered peer that was already running at the time of the last announcement is assumed to have
+    /// missed it. If more than a quarter of all peers missed the announcement, the local entry is announced again. Nodes on a much larger
+    /// side of the partition stay below this threshold, and their entries spread through catalog syncs instead.
     /// </summary>
     /// <param name="started">The peer's start time, in Unix milliseconds.</param>
     /// <param name="peers">How many peers are known now.</param>
@@ -224,7 +233,8 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     }
 
     /// <summary>
-    /// Joins a missing peer that has responded, even if the node has neighbors, because it may be on the other side of a partition.
+    /// Joins a peer that had disappeared and has now responded. The peer may be on the other side of a partition, so it is joined even
+    /// though this node has neighbors.
     /// </summary>
     public void OnFound(PeerId id)
     {
@@ -239,7 +249,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             return;
         foreach (var id in peers)
         {
-            _pendingJoins.Remove(id); // never withdraw an explicit join
+            _pendingJoins.Remove(id); // never cancel a join that the application requested
             Effects.Joins.Add(id);
         }
     }
@@ -262,9 +272,9 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// <summary>Stops all announcing and joining.</summary>
     public void Leave() => _hasLeft = true;
 
-    /// <summary>Performs the announcements, joins and withdrawals that are due.</summary>
+    /// <summary>Requests the announcements, joins and join cancellations that are due.</summary>
     /// <param name="now">The current time.</param>
-    /// <param name="freshPeers">Returns the join candidates. Called only when they are needed.</param>
+    /// <param name="freshPeers">Returns the peers that can be joined. Called only when a join round is due.</param>
     public void HandleTimeout(DiscoveryTime now, Func<List<PeerId>> freshPeers)
     {
         if (!IsIsolated)
@@ -308,7 +318,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _restamping = true;
     }
 
-    /// <summary>Withdraws unanswered joins. Sync retries will find those peers later.</summary>
+    /// <summary>Cancels the joins that have timed out. Catalog sync retries will reach those peers later.</summary>
     private void WithdrawIfDue(TimeSpan now)
     {
         if (_pendingJoins.Count == 0 || now < _attemptEnds)

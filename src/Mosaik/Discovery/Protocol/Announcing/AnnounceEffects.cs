@@ -11,16 +11,16 @@ internal sealed class AnnounceEffects
     /// <summary>Whether to sign a new version of the local entry, which is then announced.</summary>
     public bool Restamp { get; set; }
 
-    /// <summary>The peers to join through gossip.</summary>
+    /// <summary>The peers to ask to become gossip neighbors.</summary>
     public List<PeerId> Joins { get; } = [];
 
-    /// <summary>The peers whose pending joins to cancel.</summary>
+    /// <summary>The peers whose pending join requests must be canceled.</summary>
     public List<PeerId> Withdrawn { get; } = [];
 
-    /// <summary>Neighbors without a catalog entry, which need a sync unless they already had one.</summary>
+    /// <summary>New gossip neighbors that are not in the catalog. Each needs a catalog sync, unless it has been synced before.</summary>
     public List<PeerId> Observed { get; } = [];
 
-    /// <summary>The peers to sync with, even if they were synced before.</summary>
+    /// <summary>The peers that need a catalog sync, even if they have been synced before.</summary>
     public List<PeerId> Refreshes { get; } = [];
 
     public void Clear()

@@ -5,10 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>Encodes, parses and prechecks the gossip messages of the network's topic.</summary>
+/// <summary>Encodes, parses and checks announcements: the gossip messages in which a node publishes its peer entry or its departure.</summary>
 /// <remarks>
-/// The format is <c>00</c> ‖ signed peer entry, or <c>01</c> ‖ departure, without a length prefix. Trailing bytes are ignored. Parsing does
-/// not verify signatures.
+/// The format is the byte <c>00</c> followed by a signed peer entry, or the byte <c>01</c> followed by a departure. There is no length
+/// prefix, and trailing bytes are ignored. Parsing does not verify signatures.
 /// </remarks>
 internal static class Announcement
 {
@@ -68,7 +68,10 @@ internal static class Announcement
             && bytes.SequenceEqual(stored.Bytes.Span);
     }
 
-    /// <summary>Runs the checks that need no signature. Returns the reason for rejection, or null if the entry should be verified.</summary>
+    /// <summary>
+    /// Runs the cheap checks that precede signature verification. Returns the reason for rejection, or null if the entry should be
+    /// verified.
+    /// </summary>
     public static UpsertResult? Precheck(in ParsedPeerEntry entry, CatalogState state, Predicate<PeerVersion> isOwn, long nowMs)
     {
         if (entry.NetworkId != state.Network)

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Announcing;
 
-/// <summary>A batch of announced entries that await verification. Not thread-safe.</summary>
+/// <summary>A batch of peer entries that were received through gossip and await signature verification. Not thread-safe.</summary>
 /// <remarks>The newest entry of each peer is verified first. It may be forged, so the peer's other entries are kept as fallbacks.</remarks>
 internal sealed class AnnouncementBatch
 {
@@ -40,7 +40,10 @@ internal sealed class AnnouncementBatch
         }
     }
 
-    /// <summary>Replaces the entries with the fallbacks of the peers whose entry was invalid, and discards the other fallbacks.</summary>
+    /// <summary>
+    /// Moves on after <see cref="Entries"/> have been verified. For each peer in <paramref name="invalid"/>, the fallback entries become
+    /// the next entries to verify. All other entries are discarded.
+    /// </summary>
     public void Advance(IReadOnlySet<PeerId>? invalid)
     {
         _indexes.Clear();

@@ -9,9 +9,9 @@ namespace Mosaik.Discovery.Protocol.Announcing;
 
 /// <summary>A node's signed leave notification.</summary>
 /// <remarks>
-/// The format is peer id (32 bytes) ‖ last version ‖ timestamp (RFC 3339 string) ‖ signature (64 bytes). The signature covers the hash of
-/// peer id ‖ start ‖ update ‖ timestamp in milliseconds, with big-endian 64-bit integers. The string may be more precise, so it is kept as
-/// received.
+/// The wire format is: peer id (32 bytes), last version, timestamp (RFC 3339 string) and signature (64 bytes). The signature covers a hash
+/// of the peer id and three big-endian 64-bit integers: the version's start time, its update time, and the timestamp in milliseconds. The
+/// timestamp string may have sub-millisecond precision, so it is stored as received.
 /// </remarks>
 /// <param name="PeerId">The leaving node.</param>
 /// <param name="LastVersion">The last version of its entry.</param>
@@ -85,10 +85,10 @@ internal sealed record Departure(
         return true;
     }
 
-    /// <summary>Bounds untrusted input. It exceeds the length of any RFC 3339 time with nanoseconds and an offset.</summary>
+    /// <summary>The maximum length of a received timestamp string. Any RFC 3339 time with nanoseconds and an offset fits.</summary>
     private const int MaxTimestampLength = 64;
 
-    // Ticks count from the year 1, so that the division rounds down before the epoch as well.
+    // Divide before subtracting the epoch. Ticks are never negative, so the division also rounds down for times before 1970.
     private static long FloorToMilliseconds(DateTimeOffset time) =>
         (time.UtcTicks / TimeSpan.TicksPerMillisecond) - (DateTimeOffset.UnixEpoch.Ticks / TimeSpan.TicksPerMillisecond);
 }

@@ -14,7 +14,8 @@ internal static class AddressText
     private const int LoopbackRank = 5;
 
     /// <summary>
-    /// Picks at most one address of each kind, the most widely reachable first. Loopback is used only if there is nothing else.
+    /// Picks at most one address of each kind, such as public IPv4 or relay, with the most widely reachable first. A loopback address is
+    /// picked only if there is no other address.
     /// </summary>
     public static ImmutableArray<TransportAddress> Choose(EndpointAddress own)
     {
@@ -29,7 +30,10 @@ internal static class AddressText
     public static IEnumerable<TransportAddress> Sort(EndpointAddress own) =>
         own.Addresses.Where(static a => Rank(a) < int.MaxValue).OrderBy(Rank);
 
-    /// <summary><c>4=</c> or <c>6=</c> with address and port in base64, or <c>r=</c> with the URL of a relay.</summary>
+    /// <summary>
+    /// Formats an IP endpoint as <c>4=</c> or <c>6=</c> followed by the base64 address and port, or a relay as <c>r=</c> followed by its
+    /// URL.
+    /// </summary>
     public static string Write(TransportAddress address)
     {
         if (address is TransportAddress.Relay relay)

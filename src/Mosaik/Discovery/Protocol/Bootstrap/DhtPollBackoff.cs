@@ -10,7 +10,7 @@ internal sealed class DhtPollBackoff(TimeSpan minInterval, Func<double> random)
     private readonly TimeSpan _maxInterval = minInterval * 12;
     private int _emptyPolls;
 
-    /// <summary>Adds up to a third as jitter, so that nodes that start together do not stay synchronized.</summary>
+    /// <summary>Lengthens a delay randomly by up to a third, so that nodes that start together do not stay synchronized.</summary>
     public static TimeSpan Jittered(TimeSpan time, Func<double> random) => time * (1 + (random() / 3));
 
     /// <summary>How long to wait after a poll.</summary>

@@ -8,14 +8,16 @@ namespace Mosaik.Discovery.Protocol.Bootstrap;
 
 /// <summary>One node's entry in the network's shared DHT record.</summary>
 /// <param name="Peer">The node.</param>
-/// <param name="TimeToLive">Seconds after which it is dropped.</param>
-/// <param name="Data">The encoded TXT strings. Other nodes' data is preserved byte for byte.</param>
+/// <param name="TimeToLive">The entry's remaining lifetime, in seconds.</param>
+/// <param name="Data">
+/// The entry's attributes, encoded as DNS TXT strings. They are kept encoded so that other nodes' entries are republished unchanged.
+/// </param>
 internal sealed record RecordEntry(PeerId Peer, uint TimeToLive, ReadOnlyMemory<byte> Data)
 {
     private const string PeersKey = "peers";
     private const int MaxPeers = 99;
 
-    /// <summary>The strings; none if they are malformed.</summary>
+    /// <summary>The decoded TXT strings, or an empty array if <see cref="Data"/> is malformed.</summary>
     public ImmutableArray<string> Texts => DnsTxtStrings.TryRead(Data.Span, out var texts) ? texts : [];
 
     /// <summary>The number of peers that the node reported. Poorly connected nodes are evicted from the record first.</summary>

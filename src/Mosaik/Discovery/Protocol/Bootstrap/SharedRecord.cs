@@ -23,9 +23,9 @@ internal sealed class SharedRecord
     private const int MaxOwnData = 200;
     private const int MaxData = 255;
     private const uint MaxTimeToLive = 3600;
-    private const uint MaxAgingSeconds = 600; // the most that one write reduces a TTL, which bounds the effect of clock skew
+    private const uint MaxAgingSeconds = 600; // the maximum TTL reduction per write, which limits the effect of clock skew
     private const int AddressRecordLength = 16;
-    private const int OneAddressLength = 77; // an entry with one IPv4 address
+    private const int OneAddressLength = 77; // the size in bytes of an entry with one IPv4 address
     private const ushort Response = 0x8000;
 
     private readonly string _zone;
@@ -39,7 +39,7 @@ internal sealed class SharedRecord
     /// <summary>The signing key, derived from the network id.</summary>
     public SecretKey Key { get; }
 
-    /// <summary>Whether another entry with a single address would not fit.</summary>
+    /// <summary>Whether the record has no space for another entry, even an entry with only one address.</summary>
     public bool IsFull(IReadOnlyList<RecordEntry> entries) =>
         entries.Count >= MaxEntries || Write(entries, 0).Length + OneAddressLength > MaxLength;
 

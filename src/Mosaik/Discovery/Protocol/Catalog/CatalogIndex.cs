@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>Maps stream or group ids to the peers that advertise them. A keep-alive costs only one byte comparison of the id lists.</summary>
+/// <summary>
+/// Maps stream or group ids to the peers that advertise them. If a peer's id list has not changed, an update only compares the encoded
+/// lists.
+/// </summary>
 internal sealed class CatalogIndex<TKey>
     where TKey : IComparable<TKey>
 {
@@ -21,7 +24,7 @@ internal sealed class CatalogIndex<TKey>
         ReadOnlySpan<byte> before = IdsOf(old, field), after = IdsOf(entry, field);
         if (before.SequenceEqual(after))
             return;
-        // Merge the two sorted lists, so that unchanged ids are not touched.
+        // Walk both sorted lists in parallel to find the added and removed ids.
         while (!before.IsEmpty || !after.IsEmpty)
         {
             var order = before.IsEmpty ? 1 : after.IsEmpty ? -1

@@ -4,24 +4,30 @@ using Mosaik.Waiting;
 namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>
-/// The catalog's mutable state for one peer. It is a single object to save memory, since every node in a process has one per peer.
+/// The catalog's mutable state for one peer. All fields are combined in one object to save memory, because a process may host many nodes
+/// that each need a slot for every peer.
 /// </summary>
 internal sealed class CatalogSlot(PeerId id) : IIntrusiveNode<CatalogSlot>
 {
     public PeerId Id { get; } = id;
 
-    /// <summary>The signed entry. At most one of this and <see cref="Unsigned"/> is set.</summary>
+    /// <summary>The signed entry. A slot never has both a signed and an unsigned entry.</summary>
     public SignedPeerEntry? Signed { get; set; }
 
     public UnsignedPeer? Unsigned { get; set; }
 
-    /// <summary>The signed or unsigned entry. Null if it was removed and only the expiry heap still references the slot.</summary>
+    /// <summary>
+    /// The signed or unsigned entry. Null if the entry was removed but the slot is still referenced by <see cref="ExpiryHeap"/>.
+    /// </summary>
     public PeerEntry? Entry => Signed?.Entry ?? Unsigned?.Entry;
 
     /// <summary>When the entry was last received. <see cref="ReceiptOrder"/> maintains this value and the list links.</summary>
     public long ReceivedMs { get; set; }
 
-    /// <summary>The shorter of the signed entry's last two refresh intervals; zero until there have been two.</summary>
+    /// <summary>
+    /// The observed keep-alive interval: the shorter of the last two intervals between updates of the signed entry. Zero until two
+    /// intervals have been observed.
+    /// </summary>
     public long RefreshIntervalMs { get; private set; }
 
     /// <summary>Whether the peer's next keep-alive is overdue.</summary>
@@ -44,7 +50,9 @@ internal sealed class CatalogSlot(PeerId id) : IIntrusiveNode<CatalogSlot>
         LastIntervalMs = interval;
     }
 
-    /// <summary>Compares slots by peer id and supports lookup by id, so that the table need not store ids a second time.</summary>
+    /// <summary>
+    /// Compares slots by peer id. It lets a HashSet of slots be searched by id, which avoids storing each id again as a dictionary key.
+    /// </summary>
     public sealed class ById : IEqualityComparer<CatalogSlot>, IAlternateEqualityComparer<PeerId, CatalogSlot>
     {
         public bool Equals(CatalogSlot? x, CatalogSlot? y) => x?.Id == y?.Id;

@@ -5,10 +5,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>
-/// An immutable snapshot of all known peers. The loop publishes it with a volatile write, and any thread can read it without a lock. The
-/// local entry is stored separately, in <c>LocalEntry</c>.
+/// An immutable snapshot of all known peers. The discovery event loop publishes it with a volatile write, and any thread can read it
+/// without a lock. This node's own entry is stored separately, in <c>LocalEntry</c>.
 /// </summary>
-/// <remarks>A peer has either a signed or an unsigned entry. An entry is fresh while now ≤ its expiry, and queries ignore all others.</remarks>
+/// <remarks>
+/// A peer has either a signed or an unsigned entry. An entry is "fresh" up to and including its expiry time. Queries ignore expired
+/// entries.
+/// </remarks>
 internal sealed record CatalogState
 {
     public required NetworkId Network { get; init; }
@@ -37,17 +40,19 @@ internal sealed record CatalogState
     public ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>> ByGroup { get; init; } =
         ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>>.Empty;
 
-    /// <summary>The expiry times of the few entries that do not expire at their update time plus <c>PurgeAfter</c>.</summary>
+    /// <summary>Nonstandard expiry times. All entries that are not listed here expire <c>PurgeAfter</c> after their update time.</summary>
     public ImmutableSortedDictionary<PeerId, long> ExpiryOverrides { get; init; } = ImmutableSortedDictionary<PeerId, long>.Empty;
 
-    /// <summary>How many known peers are above <see cref="DiscoveryOptions.MaxRtt"/>.</summary>
+    /// <summary>The number of known peers whose round-trip time exceeds <see cref="DiscoveryOptions.MaxRtt"/>.</summary>
     public int HiddenCount { get; init; }
 
     /// <summary>A lower bound for the expiry times of all entries.</summary>
     public long EarliestExpiryMs { get; init; } = long.MaxValue;
 
-    /// <param name="nowMs">The wall clock.</param>
-    /// <param name="isRustPeer">Whether the entry belongs to a Rust peer, whose entries may be older.</param>
+    /// <param name="nowMs">The current time, in Unix milliseconds.</param>
+    /// <param name="isRustPeer">
+    /// Whether the limits are for a Rust peer's entry. Rust peers announce less often, so their maximum entry age may be higher.
+    /// </param>
     public CatalogTimes TimesAt(long nowMs, bool isRustPeer = false) =>
         new(nowMs, Lifetimes.MaxAgeMs(Options, isRustPeer), Options.MaxTimeDriftMs);
 
@@ -55,7 +60,9 @@ internal sealed record CatalogState
     public long ExpiryOf(SignedPeerEntry entry) =>
         ExpiryOverrides.TryGetValue(entry.Id, out var expiry) ? expiry : Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
 
-    /// <summary>Whether an entry was future-dated on receipt, and therefore expires earlier than its timestamp implies.</summary>
+    /// <summary>
+    /// Whether an entry's timestamp was in the future when it was received. Such an entry expires earlier than its timestamp implies.
+    /// </summary>
     public bool WasFutureDated(SignedPeerEntry entry) => ExpiryOf(entry) < Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
 
     public long ExpiryOf(UnsignedPeer peer) => Saturating.Add(peer.InsertedMs, Options.PurgeAfterMs);
@@ -87,7 +94,9 @@ internal sealed record CatalogState
             + Unsigned.Count(p => IsFresh(p.Value, nowMs) && PassesMaxRtt(p.Key));
     }
 
-    /// <summary>Runs the upsert checks that need no signature. Returns the reason for rejection, or null.</summary>
+    /// <summary>
+    /// Checks whether the catalog would accept an entry, without verifying its signature. Returns the reason for rejection, or null.
+    /// </summary>
     public UpsertResult? Precheck(in ParsedPeerEntry entry, long nowMs) =>
         Precheck(entry.Id, entry.NetworkId, entry.Version, entry.IsRustPeer, nowMs);
 
@@ -102,5 +111,5 @@ internal sealed record CatalogState
 
 /// <summary>An unsigned entry that the local application inserted.</summary>
 /// <param name="Entry">The entry.</param>
-/// <param name="InsertedMs">The insertion time, which acts as the update time for expiry.</param>
+/// <param name="InsertedMs">The insertion time, from which the entry's expiry time is calculated.</param>
 internal sealed record UnsignedPeer(PeerEntry Entry, long InsertedMs);

@@ -7,7 +7,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>The mutable catalog of the discovery core. It handles upserts, unsigned entries, departures and expiry.</summary>
+/// <summary>
+/// The mutable store behind the peer catalog. It adds and updates peer entries, and removes them when peers leave or entries expire.
+/// </summary>
 /// <remarks>
 /// <para>The class reads no clock and never blocks. Every operation appends to <see cref="Changes"/>, and <see cref="Publish"/> creates an
 /// immutable snapshot in constant time.</para> <para>An expired entry is purged before any other operation on its peer, so each peer's
@@ -16,7 +18,7 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 /// </remarks>
 internal sealed class CatalogStore
 {
-    /// <summary>The limit for signed entries, and separately for unsigned entries.</summary>
+    /// <summary>The maximum number of signed entries. The same limit applies separately to unsigned entries.</summary>
     public const int MaxEntries = 10_000;
 
     /// <summary>An entry received within this time is never evicted for a new peer.</summary>
@@ -34,7 +36,7 @@ internal sealed class CatalogStore
     private readonly ExpiryHeap _expiries = new();
     private readonly ReceiptOrder _signedReceipts = new();
     private readonly ReceiptOrder _unsignedReceipts = new();
-    private readonly HashSet<CatalogSlot> _slots = new(new CatalogSlot.ById()); // also removed peers that are still in the expiry heap
+    private readonly HashSet<CatalogSlot> _slots = new(new CatalogSlot.ById()); // includes removed peers that are still in the expiry heap
     private readonly HashSet<CatalogSlot>.AlternateLookup<PeerId> _slotById;
     private readonly HashSet<PeerId> _hidden = [];
     private readonly int _maxEntries;
@@ -53,7 +55,7 @@ internal sealed class CatalogStore
         _rtts = State.Rtts.ToBuilder();
     }
 
-    /// <summary>The state published last.</summary>
+    /// <summary>The most recently published snapshot.</summary>
     public CatalogState State { get; private set; }
 
     /// <summary>The changes since the caller last cleared this list.</summary>
@@ -62,15 +64,17 @@ internal sealed class CatalogStore
     /// <summary>A lower bound for all expiry times, or <see cref="long.MaxValue"/> if there are none.</summary>
     public long EarliestExpiryMs => _expiries.EarliestMs;
 
-    /// <summary>Signed entries removed by departure, purge or eviction since the start.</summary>
+    /// <summary>
+    /// The total number of signed entries that were removed because the peer left, or because the entry expired or was evicted.
+    /// </summary>
     public long SignedDepartures { get; private set; }
 
-    /// <summary>How many signed entries there are.</summary>
+    /// <summary>The number of signed entries.</summary>
     public int Count => _signed.Count;
 
     public bool Contains(PeerId id) => Find(id) is not null;
 
-    /// <summary>The signed entry of a peer, fresh or not; null if there is none.</summary>
+    /// <summary>Returns a peer's signed entry even if it has expired, or null if there is none.</summary>
     public SignedPeerEntry? GetSigned(PeerId id) => Find(id)?.Signed;
 
     /// <summary>Returns the signed entries whose keep-alives have become overdue since the last call.</summary>
@@ -82,7 +86,7 @@ internal sealed class CatalogStore
             if (slot.IsOverdue || nowMs - slot.ReceivedMs < _lifetimes.KeepAliveTimeoutOf(slot))
                 continue;
             slot.IsOverdue = true;
-            overdue.Add(slot.Signed!); // not null in this list
+            overdue.Add(slot.Signed!); // not null: _signedReceipts contains only signed entries
         }
         return overdue;
     }
@@ -91,7 +95,7 @@ internal sealed class CatalogStore
 
     public bool IsFresh(PeerId id, long nowMs) => Find(id) is { } slot && nowMs <= ExpiryOf(slot);
 
-    /// <summary>Offers a verified entry.</summary>
+    /// <summary>Adds or updates a verified entry, if the catalog's rules accept it.</summary>
     public UpsertResult Upsert(SignedPeerEntry entry, long nowMs)
     {
         var id = entry.Id;
@@ -126,7 +130,7 @@ internal sealed class CatalogStore
         }
         slot ??= GetOrAddSlot(id);
         _signed[id] = slot.Signed = entry;
-        _tombstones.Remove(id); // any tombstone belongs to an earlier run
+        _tombstones.Remove(id); // the entry was accepted, so any tombstone is obsolete
         OnStored(slot, _signedReceipts, nowMs);
         return UpsertResult.New;
     }
@@ -235,7 +239,7 @@ internal sealed class CatalogStore
         return !known || after.Smoothed != before.Smoothed;
     }
 
-    /// <summary>Publishes the working maps; false when nothing changed since the last time.</summary>
+    /// <summary>Updates <see cref="State"/> with a new snapshot. Returns false if nothing has changed since the last snapshot.</summary>
     public bool Publish()
     {
         if (!_dirty && Changes.Count == 0)
@@ -256,7 +260,7 @@ internal sealed class CatalogStore
         return true;
     }
 
-    /// <summary>Checks the invariants that hold after an input's changes are published.</summary>
+    /// <summary>Checks the invariants that must hold once all changes have been published.</summary>
     [Conditional("CHECKED")]
     public void Check()
     {
@@ -291,7 +295,7 @@ internal sealed class CatalogStore
         State.TimesAt(nowMs, entry.Entry.IsRustPeer));
 
     private long ExpiryOf(CatalogSlot slot) =>
-        slot.Signed is { } signed ? _lifetimes.ExpiryOf(slot, signed) : State.ExpiryOf(slot.Unsigned!); // it has one of the two
+        slot.Signed is { } signed ? _lifetimes.ExpiryOf(slot, signed) : State.ExpiryOf(slot.Unsigned!); // not null if Signed is null
 
     private void ScheduleExpiry(CatalogSlot slot)
     {
@@ -346,7 +350,8 @@ internal sealed class CatalogStore
     }
 
     /// <summary>
-    /// Evicts the least recently received entry if it is old enough. Age is measured by local receipt, which a peer cannot forge.
+    /// Evicts the least recently received entry if it is old enough. The age is measured from the local receive time, which a peer cannot
+    /// forge.
     /// </summary>
     private bool TryEvict(ReceiptOrder receipts, long nowMs)
     {
@@ -370,7 +375,7 @@ internal sealed class CatalogStore
 
     private void Reindex(PeerEntry? old, PeerEntry? entry)
     {
-        var id = (entry ?? old)!.Id; // one of them is given
+        var id = (entry ?? old)!.Id; // at least one argument is not null
         _streams.Update(id, old, entry, static l => l.Streams, static raw => StreamId.FromRaw(raw));
         _groups.Update(id, old, entry, static l => l.Groups, static raw => GroupId.FromRaw(raw));
     }

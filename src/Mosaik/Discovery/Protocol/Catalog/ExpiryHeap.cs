@@ -3,14 +3,14 @@ using System.Diagnostics.CodeAnalysis;
 namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>
-/// A min-heap of lower bounds for entry expiry times. Keep-alives do not update the heap. Instead, an entry that is still fresh at its
-/// bound is rescheduled.
+/// A min-heap that schedules expiry checks for catalog entries. Extending an entry's lifetime does not update the heap, so a check may come
+/// before the entry expires. In that case the caller schedules another check.
 /// </summary>
 internal sealed class ExpiryHeap
 {
     private readonly PriorityQueue<CatalogSlot, long> _queue = new();
 
-    /// <summary>The earliest bound, or <see cref="long.MaxValue"/> if the heap is empty.</summary>
+    /// <summary>The time of the earliest check, or <see cref="long.MaxValue"/> if the heap is empty.</summary>
     public long EarliestMs
     {
         get
@@ -19,7 +19,7 @@ internal sealed class ExpiryHeap
             {
                 if (slot.ExpiryCheckMs == expiry)
                     return expiry;
-                _queue.Dequeue(); // stale: an earlier bound replaced it
+                _queue.Dequeue(); // obsolete item: the slot's check was rescheduled
             }
             return long.MaxValue;
         }
@@ -34,7 +34,7 @@ internal sealed class ExpiryHeap
         _queue.Enqueue(slot, expiryMs);
     }
 
-    /// <summary>Removes and returns a slot whose bound has passed.</summary>
+    /// <summary>Removes and returns a slot whose check is due.</summary>
     public bool TryTakeExpired(long nowMs, [NotNullWhen(true)] out CatalogSlot? slot)
     {
         slot = null;

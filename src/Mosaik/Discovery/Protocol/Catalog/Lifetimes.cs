@@ -2,11 +2,12 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>Computes when a peer's entry expires and when its keep-alive is overdue.</summary>
 /// <remarks>
-/// <para>.NET peers are expected to refresh their entries at this node's announce interval, and Rust peers every 22.5 s to 67.5 s. If a
-/// peer takes longer twice in a row, its timeout becomes three times the shorter of those intervals, which covers the jitter range.</para>
-/// <para>An entry expires <see cref="DiscoveryOptions.PurgeAfter"/> after its update, but a Rust peer's entry lasts at least until its
-/// keep-alive is overdue. A future-dated entry expires relative to its receipt. Otherwise a dead peer with a fast clock would stay listed
-/// until that future time.</para>
+/// <para>.NET peers are expected to send keep-alives at this node's announce interval, and Rust peers every 22.5 s to 67.5 s. If two
+/// consecutive intervals are longer than expected, the peer's timeout becomes three times the shorter of the two. The factor allows for
+/// jitter.</para>
+/// <para>An entry normally expires <see cref="DiscoveryOptions.PurgeAfter"/> after its timestamp. A Rust peer's entry never expires before
+/// its keep-alive is overdue. If the timestamp is in the future, the lifetime is counted from the receive time instead. Otherwise a dead
+/// peer whose clock was ahead would stay in the catalog too long.</para>
 /// </remarks>
 internal sealed class Lifetimes(DiscoveryOptions options)
 {
@@ -42,7 +43,7 @@ internal sealed class Lifetimes(DiscoveryOptions options)
         return Saturating.Add(IsFutureDated(slot, entry) ? slot.ReceivedMs : entry.Version.Update, lifetime);
     }
 
-    /// <summary>Whether an entry's timestamp is later than its receipt by more than the tolerated clock skew.</summary>
+    /// <summary>Whether an entry's timestamp is ahead of its receive time by more than the tolerated clock skew.</summary>
     public bool IsFutureDated(CatalogSlot slot, SignedPeerEntry entry) =>
         entry.Version.Update > Saturating.Add(slot.ReceivedMs, options.MaxTimeDriftMs);
 

@@ -2,12 +2,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>Peers in the order in which their entries were last received.</summary>
+/// <summary>A list of catalog slots (one per peer), ordered by the time at which each peer's entry was last received.</summary>
 internal sealed class ReceiptOrder
 {
     private IntrusiveList<CatalogSlot> _slots;
 
-    /// <summary>Records a receipt and moves the slot to the end. The slot must not be in another list.</summary>
+    /// <summary>
+    /// Records that the slot's entry was just received, and moves the slot to the end of the list. The slot must not be in another list.
+    /// </summary>
     public void Touch(CatalogSlot slot, long nowMs)
     {
         slot.ReceivedMs = nowMs;

@@ -2,8 +2,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>Which nodes another node listed in its catalog when an observer last read it.</summary>
-/// <param name="Owner">The node that has this catalog.</param>
+/// <summary>
+/// The peer ids in another node's catalog, as last downloaded by this node. Used by observers: read-only nodes that poll catalogs instead
+/// of participating in gossip.
+/// </summary>
+/// <param name="Owner">The node from which the catalog was downloaded.</param>
 /// <param name="Listed">The nodes in the catalog, including the owner.</param>
 /// <param name="ReadAt">The observer's uptime when it read the catalog.</param>
 internal sealed record RemoteCatalog(PeerId Owner, IReadOnlySet<PeerId> Listed, TimeSpan ReadAt);
@@ -11,18 +14,20 @@ internal sealed record RemoteCatalog(PeerId Owner, IReadOnlySet<PeerId> Listed, 
 /// <summary>The catalogs that an observer has read. They show which nodes know each other, and which nodes have left.</summary>
 internal sealed class RemoteCatalogs
 {
-    /// <summary>When the table is full, the largest catalog is evicted: other nodes are the most likely to have the same one.</summary>
+    /// <summary>
+    /// The maximum number of stored catalogs. The largest catalog is evicted first, because it is the most likely to duplicate another one.
+    /// </summary>
     public const int Capacity = 64;
 
     private readonly SortedDictionary<PeerId, RemoteCatalog> _catalogs = [];
 
     public IReadOnlyList<RemoteCatalog> All => [.. _catalogs.Values];
 
-    /// <summary>Replaces the catalog of its owner.</summary>
+    /// <summary>Stores a catalog, replacing the previous catalog from the same node.</summary>
     /// <returns>The nodes that were listed before and are missing now, in ascending order.</returns>
     public IReadOnlyList<PeerId> Update(RemoteCatalog catalog)
     {
-        // A node that is read for the first time is compared with the newest catalog that listed it.
+        // If there is no previous catalog from this node, compare with the most recent catalog that lists the node.
         var before = _catalogs.GetValueOrDefault(catalog.Owner) ?? _catalogs.Values.Where(other => other.Listed.Contains(catalog.Owner)).MaxBy(static other => other.ReadAt);
         if (_catalogs.Count == Capacity && !_catalogs.ContainsKey(catalog.Owner))
             _catalogs.Remove(_catalogs.Values.MaxBy(static other => (other.Listed.Count, -other.ReadAt))!.Owner); // the table is not empty

@@ -7,15 +7,15 @@ namespace Mosaik.Discovery.Protocol.Catalog;
 
 /// <summary>Scans a received catalog snapshot for the entries that need signature verification.</summary>
 /// <remarks>
-/// An entry that is byte-identical to the stored one is skipped without parsing, hashing or verification. Other entries are parsed and
-/// prechecked against the current catalog. The candidates point into the frame, and are valid only as long as its buffer is.
+/// An entry that is byte-identical to the stored entry is skipped without parsing, hashing or verification. Other entries are parsed and
+/// checked against the current catalog. The candidates reference the receive buffer, and are valid only until that buffer is reused.
 /// </remarks>
 internal sealed class SnapshotScan
 {
     /// <summary>Entries beyond this limit are ignored.</summary>
     public const int MaxEntries = 10_000;
 
-    /// <summary>The size with an empty protocol string, empty sets, one-byte varints and a signature.</summary>
+    /// <summary>The minimum encoded size of a signed entry: an empty protocol string, empty sets, one-byte varints and the signature.</summary>
     private const int MinimumEntrySize = 1 + UniqueId.Length + 2 + PeerId.Length + 5 + Signature.Length;
 
     private readonly List<ParsedPeerEntry> _candidates = [];
@@ -26,25 +26,27 @@ internal sealed class SnapshotScan
     {
     }
 
-    /// <summary>The entries that will be stored if they verify, plus entries with the local id that this process did not sign.</summary>
+    /// <summary>The entries to verify. They are either new to the catalog, or were signed under this node's id by another process.</summary>
     public IReadOnlyList<ParsedPeerEntry> Candidates => _candidates;
 
-    /// <summary>The entries that failed the precheck, with the reasons.</summary>
+    /// <summary>The entries that were rejected without verification, with the reasons.</summary>
     public IReadOnlyList<(PeerId Id, UpsertResult Result)> Refused => _refused;
 
     /// <summary>The ids of all scanned entries.</summary>
     public IReadOnlyList<PeerId> Listed => _listed;
 
-    /// <summary>Whether the sender is an observer, whose entry has expired on purpose.</summary>
+    /// <summary>
+    /// Whether the sender is an observer (a read-only node). Observers identify themselves with a special, already expired version.
+    /// </summary>
     public bool IsFromObserver => SenderVersion == PeerVersion.OfObserver;
 
     /// <summary>The number of entries that are byte-identical to the stored ones.</summary>
     public int Known { get; private set; }
 
-    /// <summary>The network the sender says it belongs to; null when its own entry is not in its snapshot.</summary>
+    /// <summary>The network id in the sender's own entry, or null if the snapshot does not include that entry.</summary>
     public NetworkId? SenderNetwork { get; private set; }
 
-    /// <summary>The version of the sender's own entry; null when that is not in its snapshot.</summary>
+    /// <summary>The version of the sender's own entry, or null if the snapshot does not include that entry.</summary>
     public PeerVersion? SenderVersion { get; private set; }
 
     /// <summary>Scans a snapshot. Returns false if it is malformed.</summary>
@@ -100,7 +102,7 @@ internal sealed class SnapshotScan
             return false;
         var entry = new ParsedPeerEntry(payload[start..reader.Position], layout);
         if (id == sender && (SenderNetwork is null || entry.NetworkId != state.Network))
-            (SenderNetwork, SenderVersion) = (entry.NetworkId, entry.Version); // if the sender is listed twice, a foreign network wins
+            (SenderNetwork, SenderVersion) = (entry.NetworkId, entry.Version); // if the sender is listed twice, prefer a mismatching network id
         var refused = entry.Bytes.Length > ParsedPeerEntry.MaxLength
             ? UpsertResult.Invalid
             : state.Precheck(entry, nowMs);

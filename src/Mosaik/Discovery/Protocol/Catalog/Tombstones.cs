@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>The tombstones of up to 10,000 peers. When the table is full, the tombstone that expires first is evicted.</summary>
+/// <summary>
+/// The tombstones of up to 10,000 departed peers, which keep outdated entries from returning to the catalog. When the table is full, the
+/// tombstone that expires first is evicted.
+/// </summary>
 internal sealed class Tombstones
 {
     public const int MaxCount = 10_000;
@@ -19,7 +22,7 @@ internal sealed class Tombstones
     public Tombstone? Find(PeerId id, long nowMs) =>
         _all.TryGetValue(id, out var tombstone) && tombstone.IsAlive(nowMs) ? tombstone : null;
 
-    /// <summary>Adds a tombstone. Returns false if the peer already has one for a later run.</summary>
+    /// <summary>Adds a tombstone. Returns false if the peer already has a tombstone with a later process start time.</summary>
     public bool Add(PeerId id, Tombstone tombstone, long nowMs)
     {
         if (Find(id, nowMs) is { } existing && existing.Last.Start > tombstone.Last.Start)

@@ -1,6 +1,6 @@
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>The result of offering a signed entry to the catalog.</summary>
+/// <summary>The result of trying to add or update a signed peer entry in the catalog.</summary>
 internal enum UpsertResult
 {
     /// <summary>The entry belongs to another network.</summary>
@@ -15,7 +15,7 @@ internal enum UpsertResult
     /// <summary>The entry is too old.</summary>
     Outdated,
 
-    /// <summary>A tombstone covers the entry.</summary>
+    /// <summary>The entry comes from a process that is known to have left the network.</summary>
     Departed,
 
     /// <summary>The stored entry has the same or a newer version.</summary>
@@ -27,7 +27,7 @@ internal enum UpsertResult
     /// <summary>The catalog is full, and no entry is old enough to evict.</summary>
     Full,
 
-    /// <summary>The entry was dropped because the signature budget is exhausted.</summary>
+    /// <summary>The entry was dropped because the rate limit for signature verification was exceeded.</summary>
     Throttled,
 
     /// <summary>The entry was stored, and the peer had no signed entry before.</summary>

@@ -2,10 +2,12 @@ using Mosaik.Discovery.Protocol.Announcing;
 
 namespace Mosaik.Discovery.Protocol.Catalog;
 
-/// <summary>The rules for accepting entries and departures, as pure functions.</summary>
+/// <summary>The rules by which the catalog accepts peer entries and departures (leave notifications), as pure functions.</summary>
 internal static class UpsertRules
 {
-    /// <summary>Runs the checks that need no signature. Returns the first reason for rejection, or null if the entry would be stored.</summary>
+    /// <summary>
+    /// Runs all checks except signature verification. Returns the first reason for rejection, or null if the entry would be stored.
+    /// </summary>
     public static UpsertResult? Precheck(
         bool sameNetwork, bool isSelf, PeerVersion offered, PeerVersion? known, Tombstone? tombstone, in CatalogTimes times)
     {
@@ -33,11 +35,12 @@ internal static class UpsertRules
             return DepartureDecision.Dropped;
         if (known is not { } k)
             return DepartureDecision.TombstoneOnly;
-        // Ignore the departure of an earlier run, even if its clock was ahead and it appears to have started later.
+        // Ignore a departure from before the peer's last restart. The second condition covers a previous process whose clock was ahead: its
+        // start time looks later, but it departed before the current process started.
         if (last.Start < k.Start || (last.Start > k.Start && timestampMs < k.Start))
             return DepartureDecision.Ignored;
-        // The stored version may come from a ping response and be newer than the departure's. If the departure is older by more than the
-        // tolerated skew, it is a replay from before a rejoin.
+        // A departure may be slightly older than the stored entry, because the entry may come from a later ping response. If the difference
+        // exceeds the tolerated clock skew, the peer has since rejoined and the departure is a replay.
         if (last.Start == k.Start && last.Update < k.Update
             && timestampMs < Saturating.Subtract(k.Update, times.MaxTimeDriftMs))
         {

@@ -5,18 +5,22 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol.Entries;
 
 /// <summary>
-/// Named strings in a peer entry. Each is stored as a ticket, so nodes of all versions preserve and forward it
-/// (docs/protocol/discovery.md#descriptions).
+/// Stores descriptions: named strings that a node publishes in its peer entry. Each description is encoded as a ticket (an opaque, typed
+/// attachment to the entry), so that nodes of all versions preserve and forward it (docs/protocol/discovery.md#descriptions).
 /// </summary>
 internal static class Descriptions
 {
-    /// <summary>The size limit of one description, chosen so that an entry with several still fits in an announcement.</summary>
+    /// <summary>
+    /// The maximum size of a description, in bytes. An entry with several descriptions should still fit in a gossip announcement.
+    /// </summary>
     public const int MaxBytes = 1024;
 
     private static readonly UniqueId Root = UniqueId.Hash("mosaik.net/description/1"u8);
     private static readonly UTF8Encoding Strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
-    /// <summary>The class of the ticket in which a node announces the definitions of its groups. It does not count against ticket limits.</summary>
+    /// <summary>
+    /// The ticket class under which a node publishes the definitions of its groups. That ticket is exempt from the ticket limits.
+    /// </summary>
     public static TicketClass GroupDefinitions { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/definitions/1"u8);
 
     public static TicketClass ClassOf(string name)
@@ -25,7 +29,7 @@ internal static class Descriptions
         return (TicketClass)Root.Derive(name);
     }
 
-    /// <exception cref="ArgumentException">The text is too long, or has half a surrogate pair.</exception>
+    /// <exception cref="ArgumentException">The string is too long or contains an unpaired surrogate.</exception>
     public static Ticket TicketOf(string name, string text) => Strict.GetBytes(text) is { Length: <= MaxBytes } bytes
         ? new Ticket(ClassOf(name), bytes)
         : throw new ArgumentException(

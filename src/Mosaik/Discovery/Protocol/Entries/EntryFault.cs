@@ -1,6 +1,6 @@
 namespace Mosaik.Discovery.Protocol.Entries;
 
-/// <summary>Why received bytes are not a signed peer entry.</summary>
+/// <summary>The reason why a received peer entry is invalid.</summary>
 internal enum EntryFault
 {
     /// <summary>Nothing is wrong.</summary>
@@ -9,9 +9,7 @@ internal enum EntryFault
     /// <summary>The bytes cannot be parsed.</summary>
     Malformed,
 
-    /// <summary>
-    /// The structure is not in canonical form, so that other implementations would refuse the signature.
-    /// </summary>
+    /// <summary>The entry is not canonically encoded. Other implementations would reject its signature.</summary>
     NotCanonical,
 
     /// <summary>The id or the signature is wrong.</summary>

@@ -3,9 +3,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Entries;
 
-/// <summary>The origin of entries that are offered to the catalog.</summary>
-/// <param name="TriggersSync">Whether a new or updated peer becomes a candidate for a sync.</param>
-/// <param name="SyncingPeer">The initiator of an inbound sync, which then needs no outbound sync.</param>
+/// <summary>Describes how peer entries reached this node's catalog.</summary>
+/// <param name="TriggersSync">Whether to consider a catalog sync with each new or updated peer.</param>
+/// <param name="SyncingPeer">
+/// The peer that sent the entries in an inbound sync, if any. This node does not need to start its own sync with that peer.
+/// </param>
 /// <param name="SyncId">The id of the outbound sync that returned the entries.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct EntrySource(bool TriggersSync, PeerId? SyncingPeer, long? SyncId)
@@ -13,15 +15,15 @@ internal readonly record struct EntrySource(bool TriggersSync, PeerId? SyncingPe
     /// <summary>Whether the entries come from a peer's catalog snapshot.</summary>
     public bool IsSync => SyncId is not null || SyncingPeer is not null;
 
-    /// <summary>The application or another subsystem. These entries trigger no sync.</summary>
+    /// <summary>The entries were supplied by the application or another subsystem. They do not trigger syncs.</summary>
     public static EntrySource Feed => default;
 
-    /// <summary>The response to an outbound sync.</summary>
+    /// <summary>The entries arrived in a sync that this node started.</summary>
     public static EntrySource OutboundSync(long syncId) => new(TriggersSync: true, null, syncId);
 
-    /// <summary>An announcement.</summary>
+    /// <summary>The entries arrived in gossip announcements.</summary>
     public static EntrySource Gossip => new(TriggersSync: true, null, null);
 
-    /// <summary>A sync that a peer has opened.</summary>
+    /// <summary>The entries arrived in a sync that <paramref name="peer"/> started.</summary>
     public static EntrySource InboundSync(PeerId peer) => new(TriggersSync: true, peer, null);
 }

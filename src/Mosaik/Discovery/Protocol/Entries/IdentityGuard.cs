@@ -4,25 +4,27 @@ namespace Mosaik.Discovery.Protocol.Entries;
 
 /// <summary>Another process that has responded with this node's identity.</summary>
 /// <param name="Address">Its address, for display.</param>
-/// <param name="WasFirst">Whether it was started before this one.</param>
+/// <param name="WasFirst">Whether the other process started before this process.</param>
 internal sealed record DuplicateNode(string Address, bool WasFirst);
 
 /// <summary>The actions to take after a probe for a duplicate.</summary>
-/// <param name="Supersede">The version that the local entry must supersede, if any.</param>
+/// <param name="Supersede">If not null, this node must publish its entry with a version greater than this version.</param>
 /// <param name="Report">Whether to log the conflict.</param>
 /// <param name="IsResolved">Whether a previously detected duplicate has disappeared.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct IdentityDecision(PeerVersion? Supersede, bool Report, bool IsResolved);
 
 /// <summary>
-/// Handles entries with the local id that this process did not sign. They come either from an earlier run or from a duplicate, which is
-/// another process with the same key.
+/// Handles peer entries that have this node's id but were not signed by this process. Such an entry is either left over from before a
+/// restart, or comes from a duplicate: another running process with the same key.
 /// </summary>
 /// <remarks>
-/// <para>To distinguish the two, the driver probes the entry's addresses. No response indicates an earlier run. If that run's clock was
-/// ahead, its version is newer and the local entry supersedes it. This happens at most once per announce interval and three times in total,
-/// after which an unreachable duplicate is assumed.</para> <para>If a duplicate responds, both processes log the conflict once a minute and
-/// probe again every 5 s. The process that started first keeps the identity, and supersedes the other's entry.</para>
+/// <para>To distinguish the two cases, the discovery driver probes the entry's addresses. If nothing responds, the entry is assumed to be a
+/// leftover. A leftover can have a higher version than the current entry if the clock was ahead before the restart. This node then
+/// supersedes it by publishing an even higher version, at most once per announce interval. If that is needed more than three times, an
+/// unreachable duplicate is assumed.</para>
+/// <para>If a duplicate responds, both processes log the conflict once a minute and probe again every 5 s. The process that started first
+/// keeps the identity, and supersedes the other process's entry.</para>
 /// </remarks>
 internal sealed class IdentityGuard(DiscoveryOptions options)
 {

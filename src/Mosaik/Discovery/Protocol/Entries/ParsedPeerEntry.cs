@@ -6,11 +6,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol.Entries;
 
 /// <summary>
-/// A received entry that has been parsed but not verified. It is used to decide whether verification is worthwhile, and never leaves
-/// discovery.
+/// A received peer entry that has been parsed but whose signature has not been verified. Discovery uses it to decide whether verification
+/// is worthwhile, and never exposes it to other modules.
 /// </summary>
-/// <param name="Bytes">Entry and signature, in the receive buffer.</param>
-/// <param name="Layout">Where its fields are.</param>
+/// <param name="Bytes">The encoded entry and its signature, as a slice of the receive buffer.</param>
+/// <param name="Layout">The offsets of the entry's fields.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ParsedPeerEntry(ReadOnlyMemory<byte> Bytes, PeerEntryLayout Layout)
 {

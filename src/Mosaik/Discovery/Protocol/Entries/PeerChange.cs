@@ -5,27 +5,27 @@ namespace Mosaik.Discovery.Protocol.Entries;
 /// <summary>How the catalog's view of a peer changed.</summary>
 internal enum PeerChangeKind
 {
-    /// <summary>The peer became visible.</summary>
+    /// <summary>The peer was added to the catalog.</summary>
     Added,
 
     /// <summary>The peer's entry was replaced.</summary>
     Updated,
 
-    /// <summary>The peer is gone.</summary>
+    /// <summary>The peer was removed from the catalog.</summary>
     Removed,
 }
 
-/// <summary>One change of the catalog, from which events, notifications and deltas are made.</summary>
+/// <summary>A change to one peer in the catalog. All notifications to subscribers are derived from these records.</summary>
 /// <param name="Id">The peer.</param>
 /// <param name="Kind">What happened.</param>
-/// <param name="Old">Its entry before; null if it was not visible.</param>
-/// <param name="New">Its entry now; null if it is gone.</param>
+/// <param name="Old">The previous entry, or null if the peer was added.</param>
+/// <param name="New">The new entry, or null if the peer was removed.</param>
 /// <param name="Signed">The signed form of the new entry; null if it is unsigned.</param>
-/// <param name="ContentChanged">Whether more than version and signature changed.</param>
+/// <param name="ContentChanged">Whether anything other than the version and the signature changed.</param>
 internal sealed record PeerChange(
     PeerId Id, PeerChangeKind Kind, PeerEntry? Old, PeerEntry? New, SignedPeerEntry? Signed, bool ContentChanged)
 {
-    /// <summary>Whether a signed entry is gone because it was not refreshed in time.</summary>
+    /// <summary>Whether a signed entry was removed because it expired.</summary>
     public bool IsPurge { get; init; }
 
     public static PeerChange Added(PeerEntry entry, SignedPeerEntry? signed) =>

@@ -14,7 +14,7 @@ namespace Mosaik.Discovery.Protocol.Entries;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PeerEntryLayout
 {
-    /// <summary>Bytes of a ticket without its data: key, class, and a length of at least one byte.</summary>
+    /// <summary>The minimum encoded size of a ticket: its id, its class and a one-byte data length.</summary>
     private const int MinimumTicketSize = 2 * UniqueId.Length + 1;
 
     public PeerVersion Version { get; private init; }

@@ -33,7 +33,9 @@ internal static class SemanticVersion
         return parts == 3;
     }
 
-    /// <summary>Digits without a leading zero that fit 64 bits, because Rust keeps them in that width.</summary>
+    /// <summary>
+    /// Whether the input is a decimal number without leading zeros that fits in 64 bits. Rust stores version components as u64.
+    /// </summary>
     private static bool IsNumber(ReadOnlySpan<byte> digits) =>
         !digits.IsEmpty
         && !digits.ContainsAnyExceptInRange((byte)'0', (byte)'9')

@@ -1,20 +1,25 @@
 namespace Mosaik.Discovery.Protocol.Readiness;
 
-/// <summary>What a group, collection, cache or broadcast contributes to the readiness of its node. The states are ordered by severity.</summary>
+/// <summary>The readiness state of a component: a group, collection, cache or broadcast. The states are ordered by severity.</summary>
 internal enum ComponentState
 {
-    /// <summary>It holds its data and serves calls.</summary>
+    /// <summary>The component has its data and serves calls.</summary>
     Ready,
 
-    /// <summary>It was <see cref="AwaitingReplicas"/>, and the missing replicas have just arrived. The node stays ready.</summary>
+    /// <summary>
+    /// The component was in <see cref="AwaitingReplicas"/>, and enough replicas are now available for it to start. The node stays ready.
+    /// </summary>
     Bootstrapping,
 
-    /// <summary>It cannot serve calls until a roll-out brings it to more replicas. The node is ready, so that the roll-out continues.</summary>
+    /// <summary>
+    /// The component cannot serve calls until a rolling deployment has added it to more replicas. The node reports that it is ready, so
+    /// that the deployment can continue.
+    /// </summary>
     AwaitingReplicas,
 
-    /// <summary>It cannot serve calls, and a restart would not help.</summary>
+    /// <summary>The component cannot serve calls, and a restart would not help.</summary>
     NotReady,
 
-    /// <summary>It cannot serve calls until the process restarts.</summary>
+    /// <summary>The component cannot serve calls until the process restarts.</summary>
     NeedsRestart,
 }

@@ -7,11 +7,12 @@ internal enum PeerCoverage
     Incomplete,
 
     /// <summary>
-    /// No peer is pending, but the configured peers cannot be the full replica list, because the list is empty or omits this node.
+    /// The node is not waiting for any configured peer, but other replicas may exist. The configured peer list cannot be complete, because
+    /// it is empty or does not include this node.
     /// </summary>
     Unverified,
 
-    /// <summary>The node relies on mDNS or the DHT, which have found no peer. A search cannot prove that there is none.</summary>
+    /// <summary>The node relies on mDNS or DHT discovery and has found no peer yet. These mechanisms cannot prove that no peer exists.</summary>
     Searching,
 
     /// <summary>Every configured address belongs to this node, to a peer in the catalog, or to a host on which no node runs.</summary>

@@ -6,19 +6,20 @@ namespace Mosaik.Discovery.Protocol.Rust;
 /// Schedules pings of Rust peers for one minute after this node starts or changes its address (docs/protocol/discovery.md#with-rust-nodes).
 /// </summary>
 /// <remarks>
-/// iroh 0.97 uses one address for all connections to a peer, and reselects it only when a connection is added. Until a connection to this
-/// node's previous process times out, iroh selects the dead address, and keeps it while any connection to this node lasts. A short
-/// connection after that timeout forces a new selection.
+/// This works around a behavior of iroh 0.97, the transport of Rust nodes. iroh uses one address for all connections to a peer, and selects
+/// that address only when a new connection is opened. After this node restarts, iroh keeps selecting the old address until the old
+/// connection times out. Even then, iroh keeps using the old address as long as any connection to this node stays open. A ping after the
+/// timeout opens a new connection, which makes iroh select the current address.
 /// </remarks>
 internal sealed class RustPeerPings
 {
-    /// <summary>If there are more peers, they are pinged round-robin.</summary>
+    /// <summary>The maximum number of pings per round. If there are more peers, they are pinged in round-robin order.</summary>
     public const int MaxPerRound = 16;
 
     /// <summary>The time between rounds.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long the rounds continue: twice the idle timeout.</summary>
+    /// <summary>How long pinging continues. This is twice the connection idle timeout.</summary>
     public static readonly TimeSpan Duration = TimeSpan.FromMinutes(1);
 
     private TimeSpan _next;

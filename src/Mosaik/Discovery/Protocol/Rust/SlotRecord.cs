@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol.Rust;
 
 /// <summary>
-/// One of the 16 Mainline DHT records in which Rust <c>mosaik</c> nodes find bootstrap peers (docs/protocol/discovery.md#slots). It is a
-/// DNS message with one node and its addresses.
+/// A slot: one of the 16 Mainline DHT records in which Rust <c>mosaik</c> nodes find bootstrap peers (docs/protocol/discovery.md#slots). A
+/// slot contains a DNS message with one node's id and addresses.
 /// </summary>
 internal sealed class SlotRecord
 {
@@ -32,7 +32,9 @@ internal sealed class SlotRecord
     /// <summary>The slot's signing key.</summary>
     public SecretKey Key { get; }
 
-    /// <summary>Creates a network's slots. The network id seeds the first key, and each further seed is derived from the previous one.</summary>
+    /// <summary>
+    /// Creates a network's slots. The first slot's private key is the network id, and each further key is derived from the previous key.
+    /// </summary>
     public static SlotRecord[] Of(NetworkId network)
     {
         var slots = new SlotRecord[Count];

@@ -3,12 +3,13 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Syncing;
 
 /// <summary>
-/// Schedules extra connection attempts during a dial of a bootstrap peer. Nodes start in any order, and a node with no other peer would
-/// otherwise wait for the next handshake retransmission.
+/// Schedules extra connection attempts while a node connects to a bootstrap peer. The peer may not have started yet. Without the extra
+/// attempts, the node would notice the peer only at the next handshake retransmission, which can be seconds later.
 /// </summary>
 /// <remarks>
-/// A dial lasts 10 s, and its handshake is sent at 0, 1, 3 and 7 s. The extra attempts fill the other seconds, with jitter so that nodes
-/// waiting for the same peer do not stay synchronized. The total of ten messages is the limit for an address that has not responded.
+/// A connection attempt (dial) lasts 10 s, and sends its handshake at 0, 1, 3 and 7 s. The extra attempts are timed so that one handshake
+/// is sent every second. Jitter keeps nodes that wait for the same peer from staying synchronized. The total of ten handshakes is the
+/// maximum allowed for an address that has not responded.
 /// </remarks>
 internal static class BootstrapRedials
 {

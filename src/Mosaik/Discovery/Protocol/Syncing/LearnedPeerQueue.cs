@@ -4,18 +4,21 @@ using Mosaik.Quic;
 namespace Mosaik.Discovery.Protocol.Syncing;
 
 /// <summary>
-/// The sync queue for peers that were learned from other nodes. Peers are dequeued in random order, limited by a token bucket.
+/// Queues catalog syncs with peers that this node has learned about from other nodes. Peers are dequeued in random order, and a token
+/// bucket limits the rate.
 /// </summary>
 /// <remarks>
-/// <para>While the local entry is announced by gossip, syncs only repair what gossip missed. About 32 new peers are sampled regardless of
-/// the catalog size, and a sync costs one token per 32 catalog entries. The queue is drained after three consecutive syncs find no new
-/// peer.</para> <para>The first sync starts 300 ms after the first peer is queued, or 1 s to 3 s after it if the catalog has more than 32
-/// entries. That lets gossip deliver most entries first when many nodes start together. With a smaller catalog, one peer is kept for a
-/// final sync at 2 s, because partitions that started separately may not have merged before the earlier syncs.</para>
+/// <para>Normally gossip distributes peer entries, and syncs only recover what gossip has missed. In that case, only a random sample of
+/// about 32 peers is queued, regardless of the catalog size. A sync costs one token per 32 catalog entries. After three consecutive syncs
+/// that find no new peer ("empty" syncs), the rest of the queue is discarded.</para>
+/// <para>The first sync is delayed so that gossip can deliver most entries first when many nodes start together. The delay is 300 ms from
+/// the time the first peer is queued, or 1 s to 3 s if the catalog has more than 32 entries.</para>
+/// <para>If the catalog has at most 32 entries when the queue is discarded, one peer is kept for a final sync after 2 s. Nodes that start
+/// together can briefly form separate partitions, and the earlier syncs may have run before those merged.</para>
 /// </remarks>
 internal sealed class LearnedPeerQueue(RandomSource random)
 {
-    /// <summary>The number of snapshot entries per token, which is also the sample size.</summary>
+    /// <summary>The number of catalog entries that one token pays for. Also used as the number of peers to sample.</summary>
     public const int EntriesPerToken = 32;
 
     public const int EmptySyncsBeforeDrain = 3;
@@ -39,7 +42,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     private int _emptySyncs;
     private bool _wasDrained;
 
-    /// <summary>The approximate number of entries in a snapshot.</summary>
+    /// <summary>The approximate number of entries that a sync transfers.</summary>
     public int CatalogSize { get; set; }
 
     private TimeSpan DelayedUntil =>
@@ -47,7 +50,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
 
     public bool IsEmpty => _queue.Count == 0;
 
-    /// <summary>Returns true with a probability that selects about 32 of all peers.</summary>
+    /// <summary>Randomly decides whether to include a peer in the sample. The probability is 32 divided by the catalog size.</summary>
     public bool IsRandomlySelected() => CatalogSize <= EntriesPerToken || random.NextBelow(CatalogSize) < EntriesPerToken;
 
     /// <summary>Queues a peer unless it is already queued.</summary>
@@ -59,7 +62,9 @@ internal sealed class LearnedPeerQueue(RandomSource random)
 
     /// <summary>Dequeues a random peer if a token is available. Skipped peers cost no token.</summary>
     /// <param name="isWaiting">Returns whether a queued peer still needs a sync.</param>
-    /// <param name="isAnnounced">Whether gossip keeps the local entry alive.</param>
+    /// <param name="isAnnounced">
+    /// Whether this node's entry is distributed by gossip. If false, there is no initial delay and every sync costs one token.
+    /// </param>
     /// <param name="next">The peer.</param>
     public bool TryTake(Predicate<PeerId> isWaiting, bool isAnnounced, out PeerId next)
     {
@@ -117,7 +122,7 @@ internal sealed class LearnedPeerQueue(RandomSource random)
     {
         PeerId? last = !_wasDrained && CatalogSize <= EntriesPerToken && !IsEmpty ? _queue[random.NextBelow(_queue.Count)] : null;
         if (last is not null)
-            _emptySyncs = 0; // syncs still in flight must not drain the kept peer
+            _emptySyncs = 0; // keep the syncs in flight from triggering another drain, which would drop this peer
         _wasDrained = true;
         PeerId[] waiting = [.. _queue.Where(id => id != last)];
         _queue.Clear();

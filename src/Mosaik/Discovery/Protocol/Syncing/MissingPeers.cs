@@ -3,12 +3,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Discovery.Protocol.Syncing;
 
 /// <summary>
-/// Tracks peers that disappeared without announcing a departure: a connection was lost, keep-alives stopped, or the entry expired. They may
-/// return after a restart or a healed partition, and no other node may know their addresses.
+/// Tracks missing peers: peers that disappeared without a leave notification, because a connection was lost, keep-alives stopped, or the
+/// peer entry expired. A missing peer may return after a restart or a network partition, and by then this node may be the only node that
+/// still knows its address.
 /// </summary>
 /// <remarks>
-/// Addresses are kept longer than in the catalog: for an hour, or indefinitely while this node is isolated. Beyond 64 peers, the oldest is
-/// evicted. The class does no I/O.
+/// A missing peer's address is kept for an hour, or indefinitely while this node has no neighbors. At most 64 peers are tracked, and the
+/// peer that has been missing longest is evicted first. The class does no I/O.
 /// </remarks>
 internal sealed class MissingPeers
 {
@@ -20,7 +21,7 @@ internal sealed class MissingPeers
     /// <summary>How often the catalog is scanned for overdue keep-alives.</summary>
     public static readonly TimeSpan ScanInterval = TimeSpan.FromSeconds(5);
 
-    // Announcements that a peer sent before it disappeared may still arrive for this long.
+    // How long a peer's earlier announcements may keep arriving through gossip after the peer has disappeared.
     private static readonly TimeSpan PropagationTime = TimeSpan.FromSeconds(5);
 
     private readonly SortedDictionary<PeerId, Missing> _peers = [];
@@ -33,7 +34,7 @@ internal sealed class MissingPeers
     /// <summary>Returns a peer's last known address, or null if it is not missing.</summary>
     public EndpointAddress? AddressOf(PeerId id) => _peers.GetValueOrDefault(id)?.Address;
 
-    /// <summary>Marks a peer as missing. Returns false if it already is.</summary>
+    /// <summary>Marks a peer as missing. Returns false if the peer is already marked.</summary>
     /// <param name="entry">Its last entry.</param>
     /// <param name="now">Monotonic time.</param>
     /// <param name="evicted">The peer that was evicted because the table was full, if any.</param>
@@ -51,10 +52,12 @@ internal sealed class MissingPeers
         return true;
     }
 
-    /// <summary>Removes a missing peer and returns true if the given entry version proves that it is back.</summary>
+    /// <summary>
+    /// Checks whether a received entry proves that a missing peer has returned. If so, stops tracking the peer and returns true.
+    /// </summary>
     /// <param name="id">The peer.</param>
     /// <param name="version">The version of the entry.</param>
-    /// <param name="isDirect">Whether it came from the peer itself.</param>
+    /// <param name="isDirect">Whether the entry came directly from the peer, as opposed to through another node.</param>
     /// <param name="now">Monotonic time.</param>
     public bool TryMarkReturned(PeerId id, PeerVersion version, bool isDirect, TimeSpan now) =>
         _peers.TryGetValue(id, out var missing)

@@ -15,7 +15,9 @@ internal sealed class PeerQueue
             _queue.Enqueue(id);
     }
 
-    /// <summary>Dequeues the first peer that satisfies <paramref name="isWaiting"/>, discarding those before it.</summary>
+    /// <summary>
+    /// Dequeues peers until one satisfies <paramref name="isWaiting"/>, and returns that peer. The other dequeued peers are discarded.
+    /// </summary>
     public bool TryTake(Predicate<PeerId> isWaiting, out PeerId next)
     {
         while (_queue.TryDequeue(out next))

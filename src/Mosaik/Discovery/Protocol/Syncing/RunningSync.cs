@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>An outbound sync in progress, tracked by the <see cref="SyncTable"/>.</summary>
+/// <summary>A catalog sync that this node has started and that is still in progress. Tracked by <see cref="SyncTable"/>.</summary>
 internal sealed class RunningSync(long id, PeerId peer, SyncKind kind)
 {
     public long Id { get; } = id;
@@ -11,11 +11,15 @@ internal sealed class RunningSync(long id, PeerId peer, SyncKind kind)
 
     public SyncKind Kind { get; } = kind;
 
-    /// <summary>Whether the sync counts toward the background limit and is retried on failure.</summary>
+    /// <summary>
+    /// Whether this is a background sync. Background syncs share a concurrency limit and are retried automatically on failure.
+    /// </summary>
     public bool IsBackground { get; set; }
 
     public bool FoundNewPeers { get; set; }
 
-    /// <summary>Whether the snapshot has been captured for sending, so that later changes are not in it.</summary>
+    /// <summary>
+    /// Whether the sync has already captured the catalog snapshot to send. Later catalog changes are not included in this sync.
+    /// </summary>
     public bool IsSent { get; set; }
 }

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>The outbound syncs in progress, with counts for the concurrency limits of the <see cref="SyncTable"/>.</summary>
+/// <summary>The outbound catalog syncs in progress. <see cref="SyncTable"/> uses the counts to enforce its concurrency limits.</summary>
 internal sealed class RunningSyncs
 {
     private readonly Dictionary<PeerId, List<RunningSync>> _byPeer = [];
@@ -26,7 +26,10 @@ internal sealed class RunningSyncs
     /// <summary>Returns the most recently started sync with a peer, or null.</summary>
     public RunningSync? LatestOf(PeerId peer) => Of(peer) is [.., var latest] ? latest : null;
 
-    /// <summary>Returns a sync with a peer that has not sent its snapshot yet, or null.</summary>
+    /// <summary>
+    /// Returns a sync with the peer that another caller can still share, because it has not sent its snapshot yet. Returns null if there is
+    /// none.
+    /// </summary>
     public RunningSync? JoinableOf(PeerId peer) => Of(peer).FindLast(static sync => !sync.IsSent);
 
     /// <summary>Returns a sync by id, or null if it has finished.</summary>
@@ -45,7 +48,7 @@ internal sealed class RunningSyncs
         return new SyncStart(sync.Id, peer, IsNew: true);
     }
 
-    /// <summary>Counts the sync as a background sync from now on, even if a caller started it.</summary>
+    /// <summary>Counts the sync as a background sync from now on, even if it was started by an explicit request.</summary>
     public void MoveToBackground(RunningSync sync)
     {
         if (!sync.IsBackground)

@@ -1,9 +1,9 @@
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>The purpose of a sync, which determines its concurrency limit.</summary>
+/// <summary>The purpose of a catalog sync, which determines its concurrency limit.</summary>
 internal enum SyncKind
 {
-    /// <summary>A requested sync, or a sync with a bootstrap peer, dialed peer or neighbor.</summary>
+    /// <summary>An explicitly requested sync, or a sync with a bootstrap peer, an application-specified peer or a gossip neighbor.</summary>
     Priority,
 
     /// <summary>Keeps the local entry from expiring in a peer's catalog.</summary>

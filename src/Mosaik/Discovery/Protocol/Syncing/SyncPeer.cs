@@ -1,9 +1,9 @@
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>The state of one peer in the <see cref="SyncTable"/>.</summary>
+/// <summary>The catalog sync state that <see cref="SyncTable"/> keeps for one peer.</summary>
 internal sealed class SyncPeer
 {
-    private TimeSpan _persistUntil; // a peer that the application dialed is retried until this time
+    private TimeSpan _persistUntil; // if the application asked to connect to this peer, syncs are retried until this time
 
     public SyncPhase Phase { get; private set; }
 
@@ -16,13 +16,15 @@ internal sealed class SyncPeer
     /// <summary>When the last sync, in either direction, succeeded.</summary>
     public TimeSpan SyncedAt { get; set; }
 
-    /// <summary>A connection was lost since the last sync, and another sync is planned.</summary>
+    /// <summary>Whether a connection to the peer was lost since the last sync, so that another sync is scheduled.</summary>
     public bool IsLost { get; set; }
 
     /// <summary>Whether the peer has disappeared and this node is trying to reconnect.</summary>
     public bool IsMissing { get; set; }
 
-    /// <summary>Whether the first sync was deferred in favor of gossip, which happens at most once.</summary>
+    /// <summary>
+    /// Whether the first sync was postponed to let gossip deliver the entries instead. A peer's sync is postponed at most once.
+    /// </summary>
     public bool WasDeferred { get; set; }
 
     /// <summary>Whether another sync must follow the running one.</summary>

@@ -1,15 +1,15 @@
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>A peer's phase in the state machine of <see cref="SyncTable"/>. Unknown peers have no phase.</summary>
+/// <summary>The status of the catalog sync with one peer, as tracked by <see cref="SyncTable"/>.</summary>
 internal enum SyncPhase
 {
-    /// <summary>The sync is delayed, because the peer's entry should arrive by gossip.</summary>
+    /// <summary>The sync is postponed, because the peer's entry is expected to arrive through gossip.</summary>
     Expected,
 
-    /// <summary>The sync is waiting for a free slot.</summary>
+    /// <summary>The sync is waiting until the concurrency and rate limits allow it to start.</summary>
     Queued,
 
-    /// <summary>A background sync runs.</summary>
+    /// <summary>A background sync is in progress.</summary>
     Syncing,
 
     /// <summary>Both catalogs were merged, or the sync was skipped.</summary>

@@ -1,6 +1,6 @@
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>Why a peer became a sync candidate, which determines how soon the sync starts.</summary>
+/// <summary>The reason for scheduling a catalog sync with a peer, which determines how soon the sync starts.</summary>
 internal enum SyncReason
 {
     /// <summary>The peer was learned from another node. These syncs are rate limited and run in random order.</summary>
@@ -10,7 +10,8 @@ internal enum SyncReason
     Neighbor,
 
     /// <summary>
-    /// The application dialed the peer. No rate limit applies, and the sync is retried for a while even if the peer is unknown.
+    /// The application asked to connect to the peer. No rate limit applies, and the sync is retried for a while even if the peer is not in
+    /// the catalog.
     /// </summary>
     Dialled,
 

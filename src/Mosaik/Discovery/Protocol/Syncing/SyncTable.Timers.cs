@@ -3,7 +3,7 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-// Per-peer timers, which retry failed syncs and repeat successful ones.
+// This part of the table manages the per-peer timers, which retry failed catalog syncs and schedule periodic syncs.
 internal sealed partial class SyncTable
 {
     /// <summary>How long to wait for a new neighbor's announcement before syncing with it.</summary>
@@ -25,7 +25,7 @@ internal sealed partial class SyncTable
         if (interval is null)
             return; // pending refresh timers will do nothing
         foreach (var id in _skipped.ToArray())
-            Find(id); // creates state for skipped peers, which now need syncs
+            Find(id); // creates the state of each peer whose sync was skipped, because all peers now need syncs
         foreach ((var id, var peer) in _peers.OrderBy(static p => p.Key))
         {
             if (peer.Phase != SyncPhase.Synced)
@@ -47,7 +47,10 @@ internal sealed partial class SyncTable
         }
     }
 
-    /// <summary>Schedules a sync with a bootstrap, dialed or missing peer after a connection was lost without a close.</summary>
+    /// <summary>
+    /// Schedules a sync after a connection was lost without a graceful close. Applies only to "persistent" peers: bootstrap peers, peers
+    /// that the application specified, and peers that have gone missing.
+    /// </summary>
     public void OnConnectionLost(PeerId id, TimeSpan now)
     {
         if (!_peers.TryGetValue(id, out var peer) || !peer.IsPersistent(now))
@@ -73,7 +76,7 @@ internal sealed partial class SyncTable
             ScheduleRecheck(id, peer, now);
     }
 
-    /// <summary>Waits briefly for the peer's entry to arrive by gossip, and syncs after all if it does not.</summary>
+    /// <summary>Postpones a sync briefly. The sync runs only if the peer's entry has not arrived through gossip by then.</summary>
     private void Defer(PeerId id, TimeSpan now)
     {
         var peer = FindOrAdd(id);
@@ -93,7 +96,7 @@ internal sealed partial class SyncTable
         peer.LastAttempt = now;
         if (outcome == SyncOutcome.DifferentNetwork)
             return; // not retried automatically
-        // Persistent peers are this node's entry points to the network, so they use the same backoff as gossip joins.
+        // This node depends on persistent peers to join the network, so their backoff matches that of gossip joins and starts at 2 s.
         double first = peer.IsPersistent(now) ? 2 : 1;
         var mean = Math.Min(60, first * Math.Pow(2, Math.Min(peer.Failures, 6)));
         peer.Failures++;
@@ -103,11 +106,11 @@ internal sealed partial class SyncTable
     /// <summary>Schedules a check of whether a bootstrap peer is still in the catalog, or a missing peer is still missing.</summary>
     private void ScheduleRecheck(PeerId id, SyncPeer peer, TimeSpan now) => Schedule(id, peer, now + RecheckInterval);
 
-    /// <summary>Adds jitter, so that two peers rarely sync with each other at the same time.</summary>
+    /// <summary>Schedules a periodic sync. Jitter makes it unlikely that two peers sync with each other at the same time.</summary>
     private void ScheduleRefresh(PeerId id, SyncPeer peer, TimeSpan at) =>
         Schedule(id, peer, at + (_refreshAfter.GetValueOrDefault() * (0.2 * random.NextDouble())));
 
-    /// <summary>Sets a timer, which a phase change invalidates.</summary>
+    /// <summary>Sets a timer for a peer. The timer is ignored if the peer's generation has changed by the time it fires.</summary>
     private void Schedule(PeerId id, SyncPeer peer, TimeSpan at) => _timers.Enqueue((id, peer.Generation), at);
 
     private void RunDueTimers(TimeSpan now, Predicate<PeerId> isFresh)

@@ -3,22 +3,31 @@ using Mosaik.Quic;
 
 namespace Mosaik.Discovery.Protocol.Syncing;
 
-/// <summary>Schedules catalog syncs. It holds a state machine per peer, queues background syncs, and lets callers share running syncs.</summary>
+/// <summary>
+/// Schedules catalog syncs, in which this node and a peer exchange snapshots of their peer catalogs. The table keeps a state machine per
+/// peer, queues background syncs, and lets explicit requests share running syncs.
+/// </summary>
 /// <remarks>
-/// <para>An observed peer becomes Queued, then Syncing when a slot is free, then Synced or Failed. A failed peer is queued again after a
-/// backoff. A departure or purge removes the peer's state.</para> <para>At most 8 background syncs run concurrently, one per peer.
-/// Bootstrap peers, dialed peers and neighbors have priority. Peers learned from other nodes are rate limited (<see cref="LearnedPeerQueue"/>),
-/// so that a mass start causes no burst of snapshots. While gossip announces the local entry, only two such syncs run at a time and drained
-/// peers are skipped, so traffic per node does not grow with the network. A sync with a new neighbor first waits for its announcement,
-/// which may make the sync unnecessary.</para> <para>At most two outbound syncs run per peer, including background syncs. A caller joins a
-/// sync only before its snapshot is sent, so the snapshot includes the caller's changes.</para> <para>A bootstrap peer is synced again
-/// after a lost connection. It may have restarted with an empty catalog and no peers to dial, while other nodes still consider its old
-/// entry valid. A 5 s minimum interval and the failure backoff keep flapping cheap. A bootstrap peer that was reached but is not in the
-/// catalog is synced every 30 s, because it may have been rejected for clock skew and then left unnoticed.</para> <para>Missing peers
-/// (<see cref="MissingPeers"/>) are retried with the same backoff, at most 4 at a time. A peer that responds but stays missing because of
-/// clock skew is synced every 30 s.</para> <para>While the local entry is not announced, every peer is synced before it would expire that
-/// entry: once per refresh interval in either direction, at most 4 at a time.</para> <para>The class does no I/O. The driver runs the syncs
-/// and reports <see cref="OnSnapshotSent"/> and <see cref="OnFinished"/>.</para>
+/// <para>A newly observed peer starts as Queued, becomes Syncing when the concurrency limits allow, and then becomes Synced or Failed. A
+/// failed peer is queued again after a backoff. A peer's state is removed when the peer leaves or its entry expires.</para>
+/// <para>At most 8 background syncs run concurrently, and at most one per peer. Bootstrap peers, peers that the application specified, and
+/// gossip neighbors have priority. A sync with a new neighbor is delayed briefly, because the neighbor's announcement may make it
+/// unnecessary.</para>
+/// <para>Syncs with peers that were learned from other nodes are rate limited (<see cref="LearnedPeerQueue"/>), to avoid a burst when many
+/// nodes start together. As long as gossip distributes this node's entry, only two such syncs run at a time and only a sample of the
+/// learned peers is synced. The traffic per node therefore does not grow with the network.</para>
+/// <para>Including explicit requests, at most two outbound syncs run per peer. A request can share a sync only until the sync sends its
+/// snapshot, which guarantees that the snapshot includes the requester's changes.</para>
+/// <para>A bootstrap peer is synced again after a lost connection, because it may have restarted with an empty catalog and no peers to
+/// contact. Its old entry is still valid on other nodes, so nothing else would trigger a sync. A 5 s minimum interval and the failure
+/// backoff limit the cost of a flapping connection. A bootstrap peer that responds but is not in the catalog is synced every 30 s. Its
+/// entry may have been rejected because of clock skew, in which case this node would not notice if it left.</para>
+/// <para>Missing peers (<see cref="MissingPeers"/>) are retried with the same backoff, at most 4 at a time. A peer that responds but stays
+/// missing because of clock skew is synced every 30 s.</para>
+/// <para>If gossip does not distribute this node's entry, periodic syncs keep the entry from expiring on the peers. Each peer needs one
+/// inbound or outbound sync per refresh interval. At most 4 of these syncs run at a time.</para>
+/// <para>The class does no I/O. The discovery driver runs the syncs and calls <see cref="OnSnapshotSent"/> and
+/// <see cref="OnFinished"/>.</para>
 /// </remarks>
 internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAfter)
 {
@@ -50,7 +59,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         set => _learnedQueue.CatalogSize = value;
     }
 
-    /// <summary>Whether gossip keeps the local entry alive, so that syncs only repair what gossip missed.</summary>
+    /// <summary>Whether gossip distributes this node's entry. If so, syncs are needed only to recover entries that gossip has missed.</summary>
     private bool IsAnnounced => _refreshAfter is null;
 
     private bool HasLearnedSlot => !IsAnnounced || _running.Learning < MaxLearning;
@@ -79,11 +88,12 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         if (peer.Phase == SyncPhase.Failed && now - peer.LastAttempt >= ObserveRetryAge)
             Enqueue(id, peer);
         else if (peer.Phase == SyncPhase.Queued && peer.HasPriority && !hadPriority)
-            _priorityQueue.Add(id); // promoted; its item in the other queue will be skipped
+            _priorityQueue.Add(id); // the peer has gained priority; its item in the previous queue will be skipped
     }
 
     /// <summary>
-    /// Queues another sync with priority. If a sync is running, the new one follows it, because its snapshot may already be sent.
+    /// Queues another sync with priority. If a sync is already running, the new sync starts afterward, because the running sync may already
+    /// have sent an older snapshot.
     /// </summary>
     public void Refresh(PeerId id, TimeSpan now)
     {
@@ -100,11 +110,12 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     }
 
     /// <summary>
-    /// Decides whether this node takes part in contacting a peer that all nodes want to reach. About 32 nodes do, at any network size.
+    /// Randomly decides whether this node should contact a peer that all nodes would otherwise contact simultaneously. About 32 nodes are
+    /// selected, regardless of the network size.
     /// </summary>
     public bool IsRandomlySelected() => _learnedQueue.IsRandomlySelected();
 
-    /// <summary>Whether the peer was ever observed. Peers known only through fed entries were not.</summary>
+    /// <summary>Whether the table tracks the peer. False for a peer that is known only because the application supplied its entry.</summary>
     public bool Knows(PeerId id) => _peers.ContainsKey(id) || _skipped.Contains(id);
 
     /// <summary>Retries a missing peer until <see cref="StopReconnecting"/> is called.</summary>
@@ -150,7 +161,10 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
     /// <summary>Marks a peer as synced when it starts an inbound sync, since that merges both catalogs.</summary>
     public void OnInbound(PeerId id, TimeSpan now) => SetSynced(id, now);
 
-    /// <summary>Queues the peer again, because it did not receive our snapshot after all.</summary>
+    /// <summary>
+    /// Queues a sync after an inbound sync has failed. <see cref="OnInbound"/> marked the peer as synced, but the peer did not receive this
+    /// node's snapshot.
+    /// </summary>
     public void OnInboundFailed(PeerId id)
     {
         if (Find(id) is { Phase: SyncPhase.Synced } peer)
@@ -159,7 +173,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
 
     /// <summary>Collects the syncs to start now. Call it after every input and timeout.</summary>
     /// <param name="now">Monotonic time.</param>
-    /// <param name="isFresh">Whether the catalog holds a fresh entry of a peer.</param>
+    /// <param name="isFresh">Returns true if the catalog has an unexpired entry for a peer.</param>
     /// <param name="starts">Receives the syncs.</param>
     public void TakeDue(TimeSpan now, Predicate<PeerId> isFresh, List<SyncStart> starts)
     {
@@ -182,7 +196,10 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         return due < token ? due : token;
     }
 
-    /// <summary>Joins a sync that has not sent its snapshot, or starts a new one. Returns null if the caller must wait for a slot.</summary>
+    /// <summary>
+    /// Handles an explicit request by sharing a sync that has not sent its snapshot, or by starting a new sync. Returns null if the
+    /// per-peer limit is reached and the caller must wait.
+    /// </summary>
     public SyncStart? Request(PeerId id)
     {
         if (_running.JoinableOf(id) is { } join)
@@ -190,14 +207,16 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         return _running.CountOf(id) < MaxPerPeer ? _running.Start(id, SyncKind.Priority, isBackground: false) : null;
     }
 
-    /// <summary>Called just before a sync sends its snapshot, after which no caller can join it.</summary>
+    /// <summary>Called just before a sync sends its snapshot. From then on, new requests cannot share the sync.</summary>
     public void OnSnapshotSent(long syncId)
     {
         if (_running.Find(syncId) is { } sync)
             sync.IsSent = true;
     }
 
-    /// <summary>Whether a background sync is the first with a bootstrap peer and has not been deferred before.</summary>
+    /// <summary>
+    /// Whether the sync is a background sync with a bootstrap peer that has never been synced and whose sync has never been postponed.
+    /// </summary>
     public bool IsFirstBootstrapSync(long syncId) =>
         _running.Find(syncId) is { IsBackground: true } sync
         && _peers.TryGetValue(sync.Peer, out var peer)
@@ -258,7 +277,7 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
             _learnedQueue.Add(id);
     }
 
-    /// <summary>Learned peers are synced only if they are randomly sampled.</summary>
+    /// <summary>Whether to skip the sync because the peer is a learned peer that was not selected for the random sample.</summary>
     private bool ShouldSkip(SyncReason reason) => reason == SyncReason.Learned && IsAnnounced && !_learnedQueue.IsRandomlySelected();
 
     /// <summary>Returns a peer's state, or null if it is unknown. Creates the state of a skipped peer on demand.</summary>
@@ -279,7 +298,10 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         _peers.Remove(id);
     }
 
-    /// <summary>Marks the peer as synced without updating its sync time, so that it is due if periodic syncs are enabled.</summary>
+    /// <summary>
+    /// Marks the peer as synced without running a sync. The last sync time is not updated, so the peer is due immediately if periodic syncs
+    /// are enabled later.
+    /// </summary>
     private static void Skip(SyncPeer peer) => peer.Enter(SyncPhase.Synced);
 
     /// <summary>Skips the remaining learned peers after several consecutive syncs have found no new peer.</summary>
@@ -316,7 +338,8 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
         _peers[id].Begin();
         if (_running.LatestOf(id) is not { } running)
             return _running.Start(id, kind, isBackground: true);
-        // A requested sync with this peer is already running. Adopt it, so that a failure is retried.
+        // An explicitly requested sync with this peer is already running. Treat it as the background sync, so that it is retried if it
+        // fails.
         _running.MoveToBackground(running);
         return null;
     }
