@@ -67,9 +67,9 @@ public static class MosaikCachingExtensions
     }
 
     /// <summary>
-    /// Replaces the <c>HybridCache</c> implementation with one whose invalidations apply to all servers. When a call
-    /// that sets or removes an entry, by key or by tag, has completed, no connected server returns the old value.
-    /// The options, the serializers and the L2 cache of <c>AddHybridCache</c> still apply.
+    /// Replaces the <c>HybridCache</c> implementation, so that invalidations apply to all servers. After a call that sets an entry, removes
+    /// a key or removes a tag has completed, no connected server returns the old value. The options, serializers and L2 cache configured
+    /// for <c>AddHybridCache</c> still apply.
     /// </summary>
     /// <remarks>
     /// If a key or tag is removed while the value factory runs, the value is returned to the caller but is not cached.
@@ -80,7 +80,7 @@ public static class MosaikCachingExtensions
     /// builder.Services.AddHybridCache().AddMosaik();
     /// </code>
     /// </example>
-    /// <param name="cache">The builder that the latest call to <c>AddHybridCache</c> or <c>AddKeyedHybridCache</c> has returned.</param>
+    /// <param name="cache">The builder returned by the most recent call to <c>AddHybridCache</c> or <c>AddKeyedHybridCache</c>.</param>
     /// <param name="name">
     /// The channel name. Applications in one network exchange invalidations only if they use the same name.
     /// </param>

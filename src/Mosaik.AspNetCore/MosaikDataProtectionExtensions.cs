@@ -73,8 +73,8 @@ public static class MosaikDataProtectionExtensions
     /// <see cref="PersistKeysToMosaik"/> and this method.
     /// </summary>
     /// <remarks>
-    /// Keys and revocations are read from both repositories and copied into the map. New ones are written to both, so a
-    /// rolling update and a rollback are safe. Remove this call and the previous repository in a later release. Until
+    /// Keys and revocations are read from both repositories and copied into the map. New keys and revocations are written to both
+    /// repositories, so rolling updates and rollbacks are safe. Remove this call and the previous repository in a later release. Until
     /// then, keys cannot be deleted.
     /// </remarks>
     /// <param name="protection">The builder that <c>AddDataProtection</c> returns.</param>

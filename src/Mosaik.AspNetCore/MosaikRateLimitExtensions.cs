@@ -17,8 +17,7 @@ public static class MosaikRateLimitExtensions
 {
     /// <summary>
     /// Adds the group <c>rate-limits</c>, which holds the counters for <see cref="MosaikRateLimitPartition"/> and
-    /// <see cref="MosaikRateLimits"/>. The response to a request that one of these limiters rejects includes
-    /// <c>Retry-After</c>.
+    /// <see cref="MosaikRateLimits"/>. When a shared limiter rejects a request, the response includes a <c>Retry-After</c> header.
     /// </summary>
     /// <param name="mosaik">The builder that <c>AddMosaik</c> returns.</param>
     /// <param name="answerTimeout">
@@ -50,7 +49,10 @@ public static class MosaikRateLimitExtensions
         return mosaik;
     }
 
-    /// <summary>Sets the header before the application's callback runs, because the callback may change it or start the response.</summary>
+    /// <summary>
+    /// Sets the <c>Retry-After</c> header before the application's <c>OnRejected</c> callback runs, because the callback may change the
+    /// header or start the response.
+    /// </summary>
     private static void AddRetryAfter(RateLimiterOptions options)
     {
         var original = options.OnRejected;

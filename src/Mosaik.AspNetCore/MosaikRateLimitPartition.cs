@@ -6,8 +6,8 @@ using Mosaik.AspNetCore.RateLimits.Protocol;
 namespace Mosaik.AspNetCore;
 
 /// <summary>
-/// Creates rate limit partitions, like <see cref="RateLimitPartition"/>, whose limits apply to the total of the
-/// requests to all servers. This requires <c>AddRateLimits()</c>.
+/// Creates rate limit partitions like <see cref="RateLimitPartition"/> does, except that each limit applies to all servers combined. This
+/// requires <c>AddRateLimits()</c>.
 /// </summary>
 /// <example>
 /// <code>

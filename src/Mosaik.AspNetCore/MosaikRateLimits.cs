@@ -27,10 +27,10 @@ public sealed partial class MosaikRateLimits
     private readonly PermitBatcher _batcher;
     private readonly ILogger _logger;
 
-    // The options factory that first created each unnamed limit. Null means that a duplicate has already been logged.
+    // For each limit without a name, the options factory that first created it. Null means that a duplicate has already been logged.
     private readonly ConcurrentDictionary<Limit, MethodInfo?> _factories = new();
 
-    // The limiters that unnamed policies have created recently.
+    // Recently created limiters of policies that passed no limit name.
     private readonly ConcurrentDictionary<BucketKey, SharedLimiter> _unnamed = new();
 
     internal MosaikRateLimits(PermitBatcher batcher, ILogger logger) => (_batcher, _logger) = (batcher, logger);
@@ -114,11 +114,12 @@ public sealed partial class MosaikRateLimits
     private static partial void DuplicateLimits(ILogger logger, int permits);
 
     /// <summary>
-    /// Warns if two unnamed policies share permits. ASP.NET Core separates policies by name, but does not pass the name to a partition.
+    /// Warns if two policies share permits because neither passed a limit name. ASP.NET Core does not pass the policy name to a partition,
+    /// so this class cannot separate the policies automatically.
     /// </summary>
     private void WarnIfDuplicate(Limit limit, MethodInfo factory, BucketKey bucket, SharedLimiter limiter)
     {
-        // Policies that a loop or a helper method adds have the same factory, but each has its own limiter for a key.
+        // Policies added by a loop or a helper method have the same factory. Detect them by finding two live limiters for the same bucket.
         var hasDuplicate = _unnamed.TryGetValue(bucket, out var other) && !other.IsDisposed;
         if (_unnamed.Count >= MaxTrackedLimits)
             _unnamed.Clear();

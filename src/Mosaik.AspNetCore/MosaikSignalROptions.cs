@@ -7,8 +7,8 @@ namespace Mosaik.AspNetCore;
 public sealed class MosaikSignalROptions
 {
     /// <summary>
-    /// A prefix that separates applications that share a network and have hub classes with the same full name. It must
-    /// be the same on all servers of one application. The default is an empty string.
+    /// A prefix for hub names. Set it when different applications in one network have hub classes with the same full name. It must be the
+    /// same on all servers of one application. The default is an empty string.
     /// </summary>
     public string Prefix { get; set; } = "";
 
@@ -26,9 +26,9 @@ public sealed class MosaikSignalROptions
     public long MaxBytesPerClient { get; set; } = 32L * 1024 * 1024;
 
     /// <summary>
-    /// How long to wait for the other servers to report whether they have a connection, when a call changes the
-    /// connection's groups or requests a client result. The wait is extended while data is being transferred, and ends after
-    /// about 2 s if a server has crashed or is unreachable. The default is 30 s.
+    /// How long to wait for the other servers to report whether they host a client connection. The timeout applies to calls that change a
+    /// connection's groups or request a client result. It is extended while data is being transferred. If a server has crashed or is
+    /// unreachable, the wait stops after about 2 s. The default is 30 s.
     /// </summary>
     public TimeSpan ResponseTimeout { get; set; } = TimeSpan.FromSeconds(30);
 

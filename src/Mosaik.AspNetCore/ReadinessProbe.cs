@@ -24,7 +24,7 @@ internal sealed class ReadinessProbe(RequestDelegate next)
                 .CheckHealthAsync(new HealthCheckContext { Registration = check }, context.RequestAborted).ConfigureAwait(false);
             isReady &= result.Status != HealthStatus.Unhealthy;
 
-            // The checks of individual components repeat sentences of the node's check.
+            // Remove duplicate sentences, because the node's check and a component's check can report the same problem.
             if (result.Status == HealthStatus.Unhealthy && result.Description is { } text)
                 sentences.AddRange(text.TrimEnd('.').Split(". ").Except(sentences, StringComparer.Ordinal).ToArray());
         }

@@ -12,13 +12,14 @@ using Mosaik.Primitives;
 namespace Mosaik.AspNetCore;
 
 /// <summary>
-/// Responds with 503 when Mosaik is unavailable on this replica. The exception's message is only logged, because it names nodes and groups.
+/// Responds with 503 when Mosaik is unavailable on this replica. The exception's message is logged but not sent to the client, because it
+/// reveals node and group names.
 /// </summary>
 internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogger logger)
 {
     private const string Title = "Service Unavailable", SafeToRepeat = "safeToRepeat";
 
-    /// <summary>The delay is short, because an election is usually almost complete by the time a call fails.</summary>
+    /// <summary>The retry delay is short, because a leader election is usually almost complete by the time a call fails.</summary>
     private const string RetryAfterSeconds = "1";
 
     public async Task InvokeAsync(HttpContext context)
@@ -39,12 +40,15 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
         }
     }
 
-    /// <summary>Includes groups and collections that have stopped on this node, because other replicas still serve them.</summary>
+    /// <summary>
+    /// Whether the error warrants a 503. This includes groups and collections that have stopped on this node, because other replicas still
+    /// serve them.
+    /// </summary>
     private static bool IsUnavailability(MosaikException error) =>
         error is { IsTransient: true } or GroupTerminatedException or GroupDivergedException or CollectionClosedException or NetworkClosedException
             or GroupOfflineException { Reason: OfflineReason.Diverged };
 
-    /// <summary>Data Protection wraps the exceptions of its key repository.</summary>
+    /// <summary>Returns the underlying Mosaik exception, if any. Data Protection wraps the exceptions that its key repository throws.</summary>
     private static MosaikException? CauseOf(Exception? error) =>
         error is CryptographicException or AggregateException { InnerExceptions.Count: 1 } ? CauseOf(error.InnerException) : error as MosaikException;
 

@@ -15,7 +15,7 @@ namespace Aspire.Hosting;
 /// <summary>Adds Mosaik networks to an Aspire application.</summary>
 public static partial class MosaikAspireExtensions
 {
-    /// <summary>The UDP port of published members.</summary>
+    /// <summary>The UDP port on which nodes listen in a published deployment.</summary>
     private const string Port = "7001";
 
     /// <summary>Adds a Mosaik network to the application. Projects join it with <see cref="WithReference"/>.</summary>

@@ -3,8 +3,8 @@ using Mosaik.Waiting;
 namespace Mosaik.FusionCache;
 
 /// <summary>
-/// Runs the handlers of incoming messages concurrently, because a handler may read the L2 cache. Handlers for one key run in order, so that
-/// a slow read cannot restore an entry that a later message has removed. Only one caller may start handlers.
+/// Runs the handlers of incoming messages concurrently, because a handler may read the L2 cache. Handlers for the same key run in order, so
+/// that a slow read cannot restore an entry that a later message has removed. <see cref="TryStartAsync"/> must not be called concurrently.
 /// </summary>
 internal sealed class MessageHandlers(TimeProvider time)
 {
@@ -18,7 +18,10 @@ internal sealed class MessageHandlers(TimeProvider time)
     private int _running;
     private bool _isStalled;
 
-    /// <summary>Starts a handler, which must not throw. Returns false if all running handlers are stalled, in which case it is not started.</summary>
+    /// <summary>
+    /// Starts a handler, which must not throw. Returns false without starting the handler if the concurrency limit is reached and no
+    /// running handler finishes in time.
+    /// </summary>
     public async ValueTask<bool> TryStartAsync(string key, Func<ValueTask> handler)
     {
         while (Volatile.Read(ref _running) == Capacity)

@@ -125,8 +125,8 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
     }
 
     /// <summary>
-    /// Expires all entries after missed messages. FusionCache cannot do that gradually, so each server waits for a delay that is derived
-    /// from its id.
+    /// Expires all entries after messages were missed. FusionCache cannot expire entries gradually, so the servers stagger the expiration:
+    /// each server first waits for a delay derived from its node id.
     /// </summary>
     private async Task ExpireAfterGapsAsync(Subscription subscription)
     {
@@ -139,7 +139,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
                 await subscription.Gap.WaitAsync(stopping).ConfigureAwait(false);
                 MissedMessages(logger, subscription.Options.CacheName, subscription.MissedFrom, delay);
                 await pause.WaitAsync(delay, stopping).ConfigureAwait(false);
-                await subscription.Gap.WaitAsync(TimeSpan.Zero, stopping).ConfigureAwait(false); // this pass also covers gaps during the delay
+                await subscription.Gap.WaitAsync(TimeSpan.Zero, stopping).ConfigureAwait(false); // clear gaps signaled during the delay
                 subscription.Options.ConnectHandler?.Invoke(new BackplaneConnectionInfo(isReconnection: true));
                 if (Cache is { } cache)
                     await cache.ClearAsync(allowFailSafe: true, localOnly, stopping).ConfigureAwait(false);

@@ -42,7 +42,8 @@ public static class MosaikFusionCacheExtensions
 
         cache.Services.AddSingleton<IHostedService>(provider => new CacheActivator(provider.GetRequiredService<IFusionCacheProvider>(), cache.CacheName));
 
-        // Subscribing does not block. With a background subscription, the cache could have entries before it receives invalidations.
+        // Wait for the initial subscription, which does not block. If it ran in the background, the cache could store entries before it
+        // starts receiving invalidations.
         return cache
             .WithOptions(static options => options.WaitForInitialBackplaneSubscribe = true)
             .WithBackplane(provider => provider.GetRequiredKeyedService<MosaikBackplane>(key))

@@ -3,8 +3,8 @@ using System.Numerics;
 namespace Mosaik.Testing;
 
 /// <summary>
-/// A buffer pool for stream data in flight. With a thousand nodes, unpooled buffers would survive one garbage collection only to become
-/// garbage before the next. Guarded by the network's lock.
+/// A buffer pool for stream data in flight. In a simulation of a thousand nodes, unpooled buffers would live just long enough to survive a
+/// garbage collection, which is expensive. Guarded by the network's lock.
 /// </summary>
 internal sealed class ChunkBufferPool
 {

@@ -21,7 +21,7 @@ internal sealed class InMemoryConnection : ITransportConnection
     private readonly List<InMemoryStream> _streams = [];
     private readonly List<InMemoryStream> _incoming = [];
     private readonly List<PendingAccept> _pendingAccepts = [];
-    private readonly List<(TransportStreamDirection Direction, Completion<bool> Turn)> _pendingOpens = [];
+    private readonly List<(TransportStreamDirection Direction, Completion<bool> Granted)> _pendingOpens = [];
     private readonly int[] _openCount = new int[2];
     private readonly int[] _openLimit = [StreamsPerDirection, StreamsPerDirection];
     private long _nextStream;
@@ -76,10 +76,10 @@ internal sealed class InMemoryConnection : ITransportConnection
 
     internal InMemoryTransport Remote { get; }
 
-    /// <summary>The node in the network's connection list. It allows O(1) removal, which matters in large simulations.</summary>
+    /// <summary>This connection's element in the network's linked list. It allows O(1) removal, which matters in large simulations.</summary>
     internal LinkedListNode<InMemoryConnection>? NetworkListNode { get; set; }
 
-    /// <summary>The node in the transport's connection list.</summary>
+    /// <summary>This connection's element in the transport's linked list.</summary>
     internal LinkedListNode<InMemoryConnection>? TransportListNode { get; set; }
 
     /// <summary>The peer's side of this connection.</summary>
@@ -111,7 +111,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         {
             lock (_network.Lock)
             {
-                if (_pendingOpens.RemoveAll(o => ReferenceEquals(o.Turn, slotGranted)) == 0)
+                if (_pendingOpens.RemoveAll(o => ReferenceEquals(o.Granted, slotGranted)) == 0)
                     ReleaseStreamSlot(direction); // a slot was already granted: pass it to the next waiter
             }
 
@@ -188,7 +188,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             if (CloseInfo is not null)
                 return;
 
-            // The close is repeated only in response to further data from the peer, so a partition loses it.
+            // The close message is retransmitted only in response to further data from the peer, so it is lost during a partition.
             var remote = Other;
             if (_network.TrySampleLatency(Transport.EndPoint.Address, Remote.EndPoint.Address, out var latency))
             {
@@ -341,7 +341,7 @@ internal sealed class InMemoryConnection : ITransportConnection
     {
         while (_openCount[(int)direction] < _openLimit[(int)direction] && _pendingOpens.FindIndex(o => o.Direction == direction) is >= 0 and var next)
         {
-            var slotGranted = _pendingOpens[next].Turn;
+            var slotGranted = _pendingOpens[next].Granted;
             _pendingOpens.RemoveAt(next);
             _openCount[(int)direction]++;
             slotGranted.TrySetResult(true);

@@ -237,8 +237,8 @@ internal sealed class InMemoryStream : ITransportStream
     }
 
     /// <summary>
-    /// Grants flow control credit in batches, as QUIC does: half a window, or an eighth if the sender is blocked. One grant per read would
-    /// double the traffic.
+    /// Grants flow control credit in batches, as QUIC does. A grant is sent after half of the window has been read, or after an eighth if
+    /// the sender is blocked. One grant per read would double the traffic.
     /// </summary>
     private void GrantCredit(int consumed)
     {

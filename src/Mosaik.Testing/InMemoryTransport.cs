@@ -93,7 +93,7 @@ internal sealed class InMemoryTransport : ITransport
             }
 
             _network.Actions.After(InMemoryTransportNetwork.HandshakeTimeout, () => operation.Fail(new TransportCloseInfo(
-                TransportCloseKind.TimedOut, false, CloseCode.None, "the handshake was not complete in time")));
+                TransportCloseKind.TimedOut, false, CloseCode.None, "the handshake did not complete in time")));
         }
 
         try
@@ -153,7 +153,7 @@ internal sealed class InMemoryTransport : ITransport
             }
 
             var alpn = Array.Find(remote._alpn, name => operation.Protocols.Contains(name, StringComparer.Ordinal));
-            var refusal = operation.Peer is { } expected && remote.LocalId != expected ? Refusal(BadCertificate, "the peer proved another key")
+            var refusal = operation.Peer is { } expected && remote.LocalId != expected ? Refusal(BadCertificate, "the peer has an unexpected identity")
                 : alpn is null ? Refusal(NoApplicationProtocol, "no common protocol")
                 : remote._accepted.Count >= InMemoryTransportNetwork.AcceptQueueCapacity ? Refusal(ConnectionRefused, "accept queue full")
                 : null;

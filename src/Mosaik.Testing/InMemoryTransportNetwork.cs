@@ -13,7 +13,7 @@ namespace Mosaik.Testing;
 /// Streams remain reliable. Lost data arrives later, after simulated retransmissions, and data sent during a partition
 /// is delivered when the partition heals. If a partition lasts longer than <see cref="IdleTimeout"/>, each side that
 /// receives nothing closes its connection, as in QUIC. A crashed node is detected in the same way. A close sent during
-/// a partition is lost. A node that keeps sending afterwards is notified by the peer, or by the peer's successor at the
+/// a partition is lost. A node that keeps sending afterwards is notified by the peer, or by the restarted peer at the
 /// same address.
 /// </para>
 /// <para>
@@ -34,7 +34,8 @@ public sealed class InMemoryTransportNetwork : IDisposable
 
     private static readonly TimeSpan MinRetransmissionDelay = TimeSpan.FromMilliseconds(200);
 
-    // Bounded because a live connection receives data at least once per idle timeout, and later traffic reveals a loss.
+    // The backoff is capped, because a real connection receives data at least once per idle timeout, and that traffic lets it detect a
+    // loss.
     private static readonly TimeSpan MaxRetransmissionDelay = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan MaxProbeDelay = TimeSpan.FromSeconds(1);
 

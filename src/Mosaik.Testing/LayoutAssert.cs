@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Testing;
 
 /// <summary>
-/// Fails a unit test when a type has changed so that a release with the committed layout could no longer share its data
+/// Fails a unit test if a type's serialized layout has become incompatible with the layout that an earlier release recorded in a file
 /// (docs/data.md#testing-a-change-before-you-deploy-it).
 /// </summary>
 public static class LayoutAssert
@@ -16,19 +16,22 @@ public static class LayoutAssert
     private const string NameMarker = "wire name: ";
 
     /// <summary>
-    /// Checks the type of a collection's values, of commands or of stream messages against a layout file, which also records
-    /// the type's wire name. A compatible change is added to the file. If the file does not exist, it is created and the call
-    /// fails once, so that a file that was never committed fails in CI.
+    /// Checks a collection value, command or stream message type against a layout file, which also records the type's wire name. If the
+    /// type has changed compatibly, the file is updated. If the file does not exist, it is created and the call throws, so that forgetting
+    /// to commit the file makes the test fail in CI.
     /// </summary>
     /// <typeparam name="T">The type.</typeparam>
-    /// <param name="path">The layout file. A relative path starts at the directory of the calling source file.</param>
+    /// <param name="path">The layout file. A relative path is resolved against the directory of the calling source file.</param>
     /// <param name="serializer">The serializer with the type's converters; null means <see cref="PostcardSerializer.Default"/>.</param>
     /// <param name="sourceFile">The compiler fills this in.</param>
     /// <exception cref="InvalidOperationException">The change is incompatible, or the file was missing or is not a layout file.</exception>
     public static void Compatible<T>(string path, PostcardSerializer? serializer = null, [CallerFilePath] string sourceFile = "") =>
         Check<T>(path, LayoutUse.Value, serializer, sourceFile);
 
-    /// <summary>Like <see cref="Compatible{T}"/>, for a key, a set element or a priority, of which only the names may change.</summary>
+    /// <summary>
+    /// Checks a key, set element or priority type against a layout file. The check is stricter than <see cref="Compatible{T}"/>: only
+    /// renaming is a compatible change.
+    /// </summary>
     /// <inheritdoc cref="Compatible{T}"/>
     public static void CompatibleKey<T>(string path, PostcardSerializer? serializer = null, [CallerFilePath] string sourceFile = "") =>
         Check<T>(path, LayoutUse.Key, serializer, sourceFile);

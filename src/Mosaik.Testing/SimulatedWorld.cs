@@ -52,9 +52,9 @@ public sealed class SimulatedWorld : IDisposable
     /// </summary>
     /// <param name="network">The network to join.</param>
     /// <param name="options">
-    /// The node's options. The options that the simulation controls are replaced. To simulate clock skew, set a
-    /// <see cref="NetworkOptions.TimeProvider"/> that is based on <see cref="Time"/>; the node reads its wall-clock
-    /// time from it.
+    /// The node's options. The simulation overrides some of them, such as the transport and the scheduler. To simulate clock skew, set a
+    /// <see cref="NetworkOptions.TimeProvider"/> that is based on <see cref="Time"/>; the node reads its wall-clock time from that
+    /// provider.
     /// </param>
     /// <param name="cancellationToken">Cancels the start.</param>
     /// <returns>The node.</returns>

@@ -16,7 +16,7 @@ internal enum InvalidationKind
     /// <summary>A key was removed.</summary>
     Key = 'k',
 
-    /// <summary>A key has a new value, or a late write was removed from the L2 cache.</summary>
+    /// <summary>A key has a new value, or an outdated value that reached the L2 cache late has been removed again.</summary>
     Replaced = 'r',
 
     /// <summary>A tag was removed.</summary>
@@ -24,8 +24,9 @@ internal enum InvalidationKind
 }
 
 /// <summary>
-/// Exchanges the tag evictions of an output cache with the other servers. Each entry also has one of 16 shard tags. After a gap in the
-/// broadcast, the shards are evicted one at a time, so that not all responses are regenerated simultaneously.
+/// Exchanges the tag evictions of an output cache with the other servers. If broadcast messages were lost (a gap), the whole cache must be
+/// evicted. To avoid regenerating all responses simultaneously, each entry is tagged with one of 16 shards, and the shards are evicted one
+/// at a time.
 /// </summary>
 internal sealed partial class EvictionBroadcaster : IAsyncDisposable
 {
@@ -96,7 +97,10 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         await _loops.ConfigureAwait(false);
     }
 
-    /// <summary>A stopped node must neither fail a local eviction nor hide that eviction's own error.</summary>
+    /// <summary>
+    /// Broadcasts an eviction. If the node has stopped, the method logs a warning instead of throwing, so that the caller sees the outcome
+    /// of the local eviction.
+    /// </summary>
     private async ValueTask SendAsync(string tag)
     {
         try
@@ -133,7 +137,10 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         }
     }
 
-    /// <summary>Evicts the shards round-robin. Another gap restarts the count but not the position, so no shard is starved.</summary>
+    /// <summary>
+    /// Evicts the shards round-robin. If another gap occurs meanwhile, a full round starts from the current shard, so that frequent gaps
+    /// cannot starve any shard.
+    /// </summary>
     private async Task EvictShardsAsync()
     {
         try

@@ -2,7 +2,7 @@ namespace Mosaik.AspNetCore.Caching;
 
 /// <summary>
 /// Tracks whether a tag was evicted after a given version, because a value that was computed before an eviction must not be stored after
-/// it. Tags are hashed into a fixed number of slots. A collision causes only a false positive, so one value is not cached.
+/// the eviction. Tags are hashed into a fixed number of slots. A hash collision is harmless: it only prevents a value from being cached.
 /// </summary>
 internal sealed class EvictionTracker
 {

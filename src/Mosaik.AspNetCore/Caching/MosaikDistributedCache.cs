@@ -13,11 +13,12 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
     private readonly Cache<string, byte[]> _cache = collections.Cache<string, byte[]>(name, settings);
 
     /// <summary>
-    /// A second copy of FusionCache's tag records, which values cannot evict. FusionCache treats a missing record as "never removed".
+    /// A separate cache with a copy of FusionCache's tag removal records, so that ordinary values cannot evict them. The records must not
+    /// be lost, because FusionCache treats a missing record as "never removed".
     /// </summary>
     /// <remarks>
-    /// If FusionCache is registered, this cache opens at startup. Otherwise a rolling update could lose the records, because idle replicas
-    /// would not copy them.
+    /// If FusionCache is registered, this cache is opened at startup. If it were opened on first use, idle replicas would not replicate the
+    /// records, and a rolling update could lose them.
     /// </remarks>
     private readonly Lazy<Cache<string, byte[]>> _tags = expectsTags
         ? new(collections.Cache<string, byte[]>($"{name}/tags", settings))
@@ -84,7 +85,9 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
     private Task WriteAsync(string key, Func<Cache<string, byte[]>, string, ValueTask> write) =>
         IsTagRecord(key) ? Task.WhenAll(write(_cache, key).AsTask(), write(_tags.Value, key).AsTask()) : write(_cache, key).AsTask();
 
-    /// <summary>Replaces a key that the Mosaik cache would reject with its digest, because the interface accepts any string.</summary>
+    /// <summary>
+    /// Returns the key, or its digest if the Mosaik cache would reject the key. <see cref="IDistributedCache"/> must accept any string.
+    /// </summary>
     private static string KeyOf(string key)
     {
         const int MaxKeyBytes = (16 * 1024) - 2; // an encoded key starts with its length

@@ -7,7 +7,8 @@ namespace Mosaik.AspNetCore.Caching;
 
 /// <summary>Wraps this server's output cache store, and propagates evictions to all servers.</summary>
 /// <remarks>
-/// The store API does not provide the start of a request, so this class records it in a middleware that runs before all others.
+/// A response must not be stored if one of its tags was evicted after the request started. The store API does not report when a request
+/// starts, so this class adds a middleware that runs first and records the eviction count.
 /// </remarks>
 internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter, IAsyncDisposable, IDisposable
 {
@@ -39,8 +40,8 @@ internal sealed class MosaikOutputCacheStore : IOutputCacheStore, IStartupFilter
             return;
         await _inner.SetAsync(key, value, allTags, validFor, cancellationToken).ConfigureAwait(false);
 
-        // An eviction between the check and the write missed the entry. A store removes only by tag, so evict the last tag, which is the
-        // entry's shard.
+        // An eviction that ran between the check and the write did not remove this entry. A store can remove entries only by tag, so evict
+        // the entry's shard tag, which WithShardTag appended last.
         if (_evictions.Tracker.IsEvictedSince(since, allTags))
             await _inner.EvictByTagAsync(allTags[^1], CancellationToken.None).ConfigureAwait(false);
     }

@@ -4,8 +4,9 @@ namespace Mosaik.AspNetCore.Keys;
 
 /// <summary>Returns a key ring that includes every change that has reached this server.</summary>
 /// <remarks>
-/// After a change, Data Protection's provider refreshes in the background and keeps returning the old ring, which accepts revoked keys.
-/// A provider that has no ring yet makes its callers wait instead, so each change gets a new provider.
+/// After a key change, Data Protection's provider refreshes in the background and keeps returning the old key ring, which still accepts
+/// revoked keys. A new provider, in contrast, blocks its callers until the ring is loaded. This class therefore creates a new provider
+/// after each change.
 /// </remarks>
 internal sealed class CurrentKeyRing(Func<IKeyRingProvider> createProvider, KeyRepository keys) : IKeyRingProvider
 {

@@ -16,10 +16,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Keys;
 
-/// <summary>Stores Data Protection keys and revocations in a map, each under the hash of its XML, so that no write replaces another.</summary>
+/// <summary>
+/// Stores Data Protection keys and revocations in a replicated map. Each element is stored under the hash of its XML, so writes never
+/// overwrite each other.
+/// </summary>
 /// <remarks>
-/// Servers that find the ring empty compete for the entry <c>first</c>. The losers discard their keys and read the winner's key. The winner
-/// also writes its key under the hash, so both keys survive if servers that bootstrapped separately merge their maps.
+/// Servers that find the key ring empty race to create the map entry <c>first</c>. The losers discard their own keys and use the winner's
+/// key. The winner also stores its key under the hash. If two separately bootstrapped maps are merged later, the first key of each map
+/// therefore survives.
 /// </remarks>
 internal sealed partial class KeyRepository(IServiceProvider provider, string name, Func<CollectionOptions, CollectionOptions>? configure)
     : IDeletableXmlRepository, IHostedLifecycleService, IAsyncDisposable, IDisposable
@@ -39,13 +43,16 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private volatile bool _wasEmpty;
     private bool _hasAdopted;
 
-    /// <summary>Cancelled by the next change of the keys.</summary>
+    /// <summary>A token that is cancelled when the keys next change.</summary>
     public CancellationToken Changed => Volatile.Read(ref _changed).Token;
 
-    /// <summary>Differs after every change of the keys. The revision changes first, because the token depends on the thread pool.</summary>
+    /// <summary>
+    /// A value that changes whenever the keys change. It includes the map's revision, because the token is replaced later, on the thread
+    /// pool.
+    /// </summary>
     public (CancellationToken, Revision) Version => (Changed, _map?.Revision ?? default);
 
-    /// <summary>The repository that the application had configured before this one, if any.</summary>
+    /// <summary>The application's previously configured repository that this repository overrides, if any.</summary>
     public IXmlRepository? Replaced { get; set; }
 
     /// <summary>The map, opened lazily because opening reads the Data Protection options, which in turn refer to this repository.</summary>
@@ -58,7 +65,9 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
-    /// <summary>Checks the revision first, because reading a map that has no state yet logs a warning.</summary>
+    /// <summary>
+    /// Whether the map has entries. The revision is checked first, because reading a map that has no state yet logs a warning.
+    /// </summary>
     private bool HasKeys => Map.Revision != default && Entries.Count > 0;
 
     /// <summary>
@@ -83,7 +92,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     private KeyManagementOptions Management => provider.GetRequiredService<IOptions<KeyManagementOptions>>().Value;
 
     /// <summary>
-    /// Keys on the local disk are sufficient. An empty map must come online first, or this server could create a second key ring.
+    /// Returns all keys and revocations. Keys loaded from the local disk are returned even while the map is offline. If the map is empty,
+    /// the method waits for it to come online, because this server could otherwise create a second key ring.
     /// </summary>
     public IReadOnlyCollection<XElement> GetAllElements()
     {
@@ -110,14 +120,20 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     /// <summary>Copies the elements that the map lacks, in the background and as soon as the map is online.</summary>
     /// <param name="elements">The elements.</param>
-    /// <param name="areNew">Whether this server has just created them. Logging their copy would suggest that existing keys were migrated.</param>
+    /// <param name="areNew">
+    /// True if this server has just created the elements. The copy is then not logged, because the message would suggest that existing keys
+    /// were migrated.
+    /// </param>
     public void Import(IEnumerable<XElement> elements, bool areNew)
     {
         var (map, copies) = (Map, elements.Select(static element => new XElement(element)).ToArray());
         AfterEarlierImports(() => ImportAsync(map, copies, areNew));
     }
 
-    /// <summary>Warns in the background unless the map has keys. The check precedes the import of the key that Data Protection creates next.</summary>
+    /// <summary>
+    /// Logs a warning in the background if the map has no keys. The check is queued with the imports, so it runs before Data Protection's
+    /// newly created key is added to the map.
+    /// </summary>
     public void WarnIfNothingWasImported(IXmlRepository previous) => AfterEarlierImports(async () =>
     {
         try
@@ -127,7 +143,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
         catch (Exception error) when (error is MosaikException or ObjectDisposedException)
         {
-            // The host is stopping, or the map has failed or is suspended and logs that itself.
+            // The host is stopping, or the map has failed or is suspended. The map logs its own failures.
         }
     });
 
@@ -212,8 +228,8 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     }
 
     /// <summary>
-    /// Starts a new map with the keys of the repository that it overrides, so that nobody is signed out if ImportExistingKeys was forgotten.
-    /// That repository is never written, and a map that has keys does not depend on it.
+    /// Initializes an empty map with the keys of the <see cref="Replaced"/> repository, so that users stay signed in even if the
+    /// application did not call ImportExistingKeys. The replaced repository is never written, and is no longer read once the map has keys.
     /// </summary>
     private IReadOnlyCollection<XElement>? AdoptReplacedKeys()
     {
@@ -241,7 +257,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var (map, start) = (Map, TimeProvider.System.GetTimestamp());
         while (!HasKeys && !map.When.Online().IsMet)
         {
-            // During a roll-out, waiting would block the host's startup, and later a thread for every request.
+            // Fail fast during a rollout. Waiting for more replicas would block the host's startup, and afterwards one thread per request.
             if (NodeHealth.IsAwaitingReplicas(map))
                 throw new KeysUnavailableException($"The map \"{name}\" has no Data Protection keys, because too few replicas have opened it: {map.MissingVoters}.");
             if (TimeProvider.System.GetElapsedTime(start) >= _timeout)
@@ -258,7 +274,10 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
-    /// <summary>Does not wait for a roll-out to reach a quorum, because users are signed out in the meantime.</summary>
+    /// <summary>
+    /// Waits for the map's keys and returns whether there are any. Returns false immediately if a rollout has not reached a quorum, because
+    /// users are already being signed out at that point.
+    /// </summary>
     private async Task<bool> TryWaitForKeysAsync()
     {
         try
@@ -322,7 +341,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
         catch (NetworkClosedException)
         {
-            // The host is stopping, or the map has failed and logs that itself. The last known keys stay in use.
+            // The host is stopping, or the map has failed and logs the failure itself. The last known keys stay in use.
         }
     }
 
@@ -338,7 +357,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
                 if (missing.Count == 0)
                     return;
 
-                // One write, so that no server sees a key without its revocation.
+                // Write all elements atomically, so that no server sees a revoked key without its revocation.
                 await map.SetManyAsync(missing.Select(static text => KeyValuePair.Create(HashOf(text), text))).ConfigureAwait(false);
                 if (!areNew)
                     Imported(_logger, missing.Count, name);
@@ -346,7 +365,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
             }
             catch (Exception error) when (error is NetworkClosedException or ObjectDisposedException)
             {
-                return; // the host stops, or the map has failed and logs that; the next start imports again
+                return; // the host is stopping or the map has failed; the import is repeated at the next startup
             }
             catch (MosaikException error)
             {

@@ -4,8 +4,13 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.AspNetCore.Keys;
 
-/// <summary>Uses an application's previous key repository together with the map, and copies its elements into the map.</summary>
-/// <remarks>New elements are written to both, because replicas of the previous release, and a rollback to it, read only the previous repository.</remarks>
+/// <summary>
+/// Reads both the application's previous key repository and the replicated map, and copies the previous repository's elements into the map.
+/// </summary>
+/// <remarks>
+/// New elements are written to both stores, because the application's previous release reads only the previous repository. That release
+/// still runs during a rolling update and after a rollback.
+/// </remarks>
 internal sealed partial class MigratingKeyRepository(IXmlRepository previous, KeyRepository keys, ILogger logger) : IXmlRepository
 {
     private int _hasRead;
@@ -39,7 +44,9 @@ internal sealed partial class MigratingKeyRepository(IXmlRepository previous, Ke
         keys.NotifyChanged();
     }
 
-    /// <summary>Data Protection rejects a ring that has the same key id twice.</summary>
+    /// <summary>
+    /// Returns the value by which elements are deduplicated. Data Protection rejects a key ring that has the same key id twice.
+    /// </summary>
     internal static string IdentityOf(XElement element) =>
         element.Name == "key" && element.Attribute("id") is { } id ? id.Value : element.ToString(SaveOptions.DisableFormatting);
 

@@ -8,7 +8,10 @@ namespace Mosaik.AspNetCore.Keys;
 /// </summary>
 internal sealed class ReloadingKeyManager(IKeyManager inner, KeyRepository keys) : IDeletableKeyManager
 {
-    /// <summary><see cref="XmlKeyManager"/> has the members of the interface without declaring it.</summary>
+    /// <summary>
+    /// Whether the inner manager can delete keys. <see cref="XmlKeyManager"/> supports deletion but does not implement
+    /// <see cref="IDeletableKeyManager"/>.
+    /// </summary>
     public bool CanDeleteKeys => inner is XmlKeyManager { CanDeleteKeys: true } or IDeletableKeyManager { CanDeleteKeys: true };
 
     public CancellationToken GetCacheExpirationToken() => keys.Changed;

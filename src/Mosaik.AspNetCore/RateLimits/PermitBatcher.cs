@@ -9,7 +9,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.RateLimits;
 
-/// <summary>The client session of rate limits. The requests of a batch share one timeout and one completion, so that a request allocates little.</summary>
+/// <summary>
+/// Sends permit requests to the rate limit group in batches. All requests in a batch share one timeout and one completion, which minimizes
+/// allocations per request.
+/// </summary>
 internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> group, TimeSpan responseTimeout, TimeProvider time, ILogger logger)
     : SessionDriver<Take, int>(group.Node)
 {
@@ -24,17 +27,18 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
 
     protected override TimeSpan NextBatchAt => _next is null ? TimeSpan.MaxValue : TimeSpan.Zero;
 
-    protected override bool CanSend => true; // the group call waits for a leader
+    protected override bool CanSend => true; // ExecuteManyAsync itself waits for a leader
 
     // The state machine does not deduplicate requests.
     private CallOptions AtMostOnce => field ??= UntilApplied with { Retry = RetryPolicy.IfNotExecuted, Timeout = responseTimeout };
 
     /// <summary>
-    /// Returns the group's decision, or null if there is no leader or it did not respond in time. The permits may be consumed even then.
+    /// Returns the group's decision, or null if there is no leader or it did not respond in time. The permits may have been consumed even
+    /// if the result is null.
     /// </summary>
     /// <remarks>
-    /// Requests wait for a missing leader until one batch has failed. A quick failover thus grants no extra permits, and a slow one delays
-    /// few requests.
+    /// While there is no leader, requests wait until one batch has failed. After that, they return null immediately, and the caller decides
+    /// locally. A quick failover therefore grants no extra permits, and a slow failover delays only a few requests.
     /// </remarks>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Decision?> TryDecideAsync(Take request, CancellationToken cancellationToken)
@@ -57,14 +61,17 @@ internal sealed partial class PermitBatcher(Group<Take, Unit, int, Decision> gro
         }
     }
 
-    /// <summary>Runs the loop after all pending thread pool work, so that imminent requests join the batch. A message costs as much as a hundred requests.</summary>
+    /// <summary>
+    /// Schedules the send loop behind all pending thread pool work, so that more requests can join the batch. Sending one message costs as
+    /// much as adding a hundred requests.
+    /// </summary>
     public override void Wake() => Signal.SetDeferred();
 
     protected override async ValueTask SendAsync()
     {
         Batch batch;
         lock (Gate)
-            (batch, _sent, _next) = (_next!, _next!.Requests, null); // a batch is due
+            (batch, _sent, _next) = (_next!, _next!.Requests, null); // SendAsync is called only if _next is set
         IReadOnlyList<ReplyAt<Decision>>? decisions = null;
         try
         {

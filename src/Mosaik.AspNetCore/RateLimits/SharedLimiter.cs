@@ -7,9 +7,9 @@ namespace Mosaik.AspNetCore.RateLimits;
 
 /// <summary>A rate limiter for one bucket that all servers share.</summary>
 /// <remarks>
-/// The limiter caches the bucket from the group's last decision. Other servers only consume permits, so a request that the cached bucket
-/// rejects is rejected locally, and a flood puts no load on the group. While the group is unavailable, the cached bucket also grants
-/// permits.
+/// The limiter caches the bucket state from the rate limit group's last decision. Other servers can only reduce the available permits. If
+/// the cached state has too few permits, the request is therefore rejected locally, and a flood of requests puts no load on the group.
+/// While the group is unavailable, permits are also granted from the cached state.
 /// </remarks>
 internal sealed class SharedLimiter : RateLimiter
 {
@@ -36,7 +36,10 @@ internal sealed class SharedLimiter : RateLimiter
         _usedAt = _decidedAt = _time.GetTimestamp();
     }
 
-    /// <summary>An idle limiter gets disposed, so this limiter is not idle while it tracks permits that it granted without the group.</summary>
+    /// <summary>
+    /// How long the limiter has been idle, or null if it is in use. It is also in use until all locally granted permits are replenished,
+    /// because idle limiters are disposed and those grants would be lost.
+    /// </summary>
     public override TimeSpan? IdleDuration
     {
         get
@@ -46,7 +49,7 @@ internal sealed class SharedLimiter : RateLimiter
         }
     }
 
-    /// <summary>A lower bound of the group's agreed time. The caller must hold the lock.</summary>
+    /// <summary>A lower bound on the group's current time, in ticks. The caller must hold the lock.</summary>
     private long Now => _lastDecision.Time + _time.GetElapsedTime(_decidedAt).Ticks;
 
     public override RateLimiterStatistics GetStatistics()

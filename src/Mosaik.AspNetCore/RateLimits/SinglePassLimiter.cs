@@ -6,8 +6,9 @@ namespace Mosaik.AspNetCore.RateLimits;
 
 /// <summary>Wraps the application's global limiter so that it counts a request once, even if the endpoint has a shared limiter.</summary>
 /// <remarks>
-/// The middleware tries both limiters synchronously and, if one rejects, acquires from both again asynchronously. A shared limiter always
-/// rejects the first attempt, and a window or token bucket does not refund the permit of that attempt.
+/// The rate limiting middleware first tries the global and endpoint limiters synchronously. If either rejects the request, it acquires from
+/// both again asynchronously. A shared limiter always rejects the synchronous attempt, and window and token bucket limiters do not refund
+/// permits, so the global limiter would be charged twice. This wrapper therefore skips the synchronous attempt.
 /// </remarks>
 internal sealed class SinglePassLimiter(PartitionedRateLimiter<HttpContext> inner) : PartitionedRateLimiter<HttpContext>
 {

@@ -3,30 +3,36 @@ using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <content>Operations on a connection of another server, which that server must confirm.</content>
+/// <content>Operations on a client connection that another server hosts. That server must confirm each operation.</content>
 internal sealed partial class Backplane
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The maximum time by which transfers to or from a server extend its response timeout.</summary>
+    /// <summary>The maximum extension of a server's response timeout while data is being transferred to or from that server.</summary>
     private static readonly TimeSpan MaxExtension = TimeSpan.FromMinutes(10);
 
-    /// <summary>The connected servers that may have the connection, and whether they were last known to have it.</summary>
+    /// <summary>
+    /// Returns the connected servers that may host the client connection. <c>IsLikely</c> is true if a server was last known to host it.
+    /// </summary>
     public List<(PeerId Peer, bool IsLikely)> ServersOf(string connection) => _broadcast.SubscribersOf(HubNames.TopicOf(HubDatumKind.Connections, connection));
 
     /// <summary>
-    /// Registers a request to the servers that may have the connection, including those that are still connecting to this server.
+    /// Registers a request to all servers that may host the client connection, including servers that are still connecting to this server.
     /// </summary>
     public async ValueTask<RemoteRequest> CreateRequestAsync(string connection, CancellationToken cancellationToken)
     {
         await _broadcast.WaitForFirstContactAsync(cancellationToken).ConfigureAwait(false);
-        var expected = _broadcast.ExpectedPeers; // first, so that a server that connects meanwhile is in one of the lists
+        var expected = _broadcast.ExpectedPeers; // read first, so that a server that connects meanwhile is not missed
         return Requests.Add([.. ServersOf(connection), .. expected.Select(static peer => (peer, false))]);
     }
 
-    /// <summary>Asks the server that has the connection, which is the first target, to perform an operation.</summary>
-    /// <returns>False if no reachable server has the connection. That is logged if some server could not be asked.</returns>
-    /// <exception cref="TimeoutException">The outcome is unknown, because a server that probably has the connection does not answer.</exception>
+    /// <summary>
+    /// Asks the server that hosts a client connection to perform an operation. The connection id is the message's first target.
+    /// </summary>
+    /// <returns>False if no reachable server hosts the connection. If some server could not be asked, this outcome is also logged.</returns>
+    /// <exception cref="TimeoutException">
+    /// The outcome is unknown, because a server that probably hosts the connection does not respond.
+    /// </exception>
     public async Task<bool> SendRequestAsync(RemoteRequest request, HubDatum datum, CancellationToken cancellationToken)
     {
         var connection = datum.Targets[0];
@@ -82,7 +88,9 @@ internal sealed partial class Backplane
             + "or is unreachable. The client may have run the method.");
     }
 
-    /// <summary>One loop consults the failure detector for all pending client results, and only while there are some.</summary>
+    /// <summary>
+    /// Polls the failure detector for the servers from which client results are expected. The loop sleeps while no result is pending.
+    /// </summary>
     private async Task WatchOwnersAsync()
     {
         for (var hasPending = false; !Requests.IsClosed; hasPending = CheckOwners())
@@ -113,7 +121,10 @@ internal sealed partial class Backplane
             + "If it has the connection and becomes reachable again soon, it will still perform the operation.");
     }
 
-    /// <summary>Gives up on the servers that will not answer, and returns whether an answer may be queued behind a transfer.</summary>
+    /// <summary>
+    /// Stops waiting for servers that are disconnected or suspected to have failed. Returns true if a response may be delayed by a data
+    /// transfer that is in progress.
+    /// </summary>
     private bool CheckPendingServers(RemoteRequest request)
     {
         var (expected, connected, isTransferring) = (_broadcast.ExpectedPeers, _broadcast.Listeners, false);

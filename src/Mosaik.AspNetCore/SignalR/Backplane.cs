@@ -10,10 +10,13 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>Connects a hub to the other servers: sends messages and requests, and applies received messages to the local clients.</summary>
-/// <remarks>The receive loop waits only for messages, so that no client or server can block the others.</remarks>
+/// <remarks>The receive loop never waits for a client or for a send, so a slow client or server cannot block the others.</remarks>
 internal sealed partial class Backplane : IAsyncDisposable
 {
-    /// <summary>Closing the broadcast waits 2 s for peers before it drains. An outer limit lets the process exit even if the node cannot run.</summary>
+    /// <summary>
+    /// Added to the drain timeout to limit how long process exit is delayed, even if the node is stalled. It covers the 2 s that a closing
+    /// broadcast waits for peers before draining.
+    /// </summary>
     private static readonly TimeSpan ExitMargin = TimeSpan.FromSeconds(3);
 
     private readonly Broadcast<HubDatum> _broadcast;
@@ -47,7 +50,7 @@ internal sealed partial class Backplane : IAsyncDisposable
 
     public HubClients Clients { get; }
 
-    /// <summary>Waits until <paramref name="count"/> servers receive this server's messages.</summary>
+    /// <summary>Waits until <paramref name="count"/> servers are subscribed to this server's messages.</summary>
     public ValueTask WaitForServersAsync(int count) => _broadcast.WaitForListenersAsync(count);
 
     /// <summary>Returns an invocation id that is unique across all servers.</summary>
@@ -67,7 +70,7 @@ internal sealed partial class Backplane : IAsyncDisposable
         await Task.WhenAll(_receiving, _watching).ConfigureAwait(false);
     }
 
-    /// <summary>Delivers the queued messages of a process that exits without disposing its host, as a short job may.</summary>
+    /// <summary>Flushes the queued messages if the process exits without disposing its host, as short-lived jobs may do.</summary>
     private void OnProcessExit(object? sender, EventArgs e)
     {
         try

@@ -6,7 +6,7 @@ namespace Mosaik.AspNetCore.SignalR;
 /// <summary>A client connection on this server. Senders never wait for it, and a client that falls too far behind is disconnected.</summary>
 internal sealed class HubClient(HubConnectionContext connection, long maxBytes, ILogger logger)
 {
-    /// <summary>The bytes that a pending write uses in addition to its message.</summary>
+    /// <summary>The memory overhead of a pending write, in bytes, excluding the message.</summary>
     private const int Overhead = 256;
 
     private long _pendingBytes;
@@ -43,7 +43,7 @@ internal sealed class HubClient(HubConnectionContext connection, long maxBytes, 
 
     private int? SizeOf(HubPayload[] payloads)
     {
-        // A connection has no protocol before its handshake. Its own WriteAsync decides what happens then.
+        // A connection has no protocol before its handshake. Leave that case to HubConnectionContext.WriteAsync.
         if (connection.Protocol is not { } protocol)
             return 0;
         foreach (var payload in payloads)

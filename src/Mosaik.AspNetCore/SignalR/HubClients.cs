@@ -56,8 +56,8 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
     }
 
     /// <summary>
-    /// Changes a group membership immediately. Returns false if the connection is not local. The task completes when all servers honor the
-    /// change.
+    /// Changes a group membership immediately. Returns false if the connection is not local. <paramref name="routed"/> completes when all
+    /// servers route messages according to the change.
     /// </summary>
     public bool TrySetMember(string id, string group, bool isMember, out Task routed)
     {
@@ -67,7 +67,8 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
             if (!_all.TryGetValue(id, out var client))
                 return false;
 
-            // Adding a member again subscribes for a moment, because its first subscription may not be confirmed yet.
+            // Subscribe even if the client is already a member, because the first subscription may not be confirmed yet. The duplicate
+            // subscription is released below.
             if (isMember)
                 routed = SubscribeAsync(HubDatumKind.Groups, group);
             if (client.Groups.Contains(group))
@@ -81,7 +82,8 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
     }
 
     /// <summary>
-    /// Delivers a message to its local recipients. A client in two of the target groups receives it twice, as without a backplane.
+    /// Delivers a message to its local recipients. A client that is in two of the target groups receives the message twice, as in SignalR
+    /// without a backplane.
     /// </summary>
     public void Deliver(HubDatum datum)
     {
@@ -90,7 +92,7 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
             delivery.To(_all);
         for (var i = 0; i < datum.Targets.Count; i++)
         {
-            var target = HubNames.Canonical(datum.Targets[i]); // earlier releases send names as they are
+            var target = HubNames.Canonical(datum.Targets[i]); // earlier releases do not canonicalize names
             if (datum.Kind == HubDatumKind.Connections && _all.TryGetValue(target, out var client))
                 delivery.To(client);
             else if (datum.Kind == HubDatumKind.Groups && _groups.TryGetValue(target, out var members))

@@ -6,14 +6,14 @@ using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>Names of connections, groups and users, which may come from end users.</summary>
+/// <summary>Normalizes the names of connections, groups and users, which may come from end users.</summary>
 internal static class HubNames
 {
     private const int MaxLength = 32 * 1024;
 
     /// <summary>
-    /// The form in which a name is stored and sent: the name itself, or its digest if it is too long or has half of a surrogate pair, which
-    /// UTF-8 cannot encode.
+    /// Returns the form in which a name is stored and sent. A name is replaced by its digest if it is too long or contains an unpaired
+    /// surrogate, which UTF-8 cannot encode.
     /// </summary>
     public static string Canonical(string name) => name.Length <= MaxLength && IsWellFormed(name)
         ? name

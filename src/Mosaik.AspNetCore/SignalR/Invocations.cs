@@ -3,7 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>The invocations, from any server, whose results this server's clients have not returned yet. Thread-safe.</summary>
+/// <summary>
+/// Tracks the invocations that are waiting for a result from one of this server's clients. Any server may have started them. Thread-safe.
+/// </summary>
 internal sealed class Invocations
 {
     public const int Capacity = 100_000;
@@ -53,7 +55,7 @@ internal sealed class Invocations
         }
     }
 
-    /// <summary>Completes all invocations of the given server without a result.</summary>
+    /// <summary>Completes, without a result, all invocations that the given server started.</summary>
     public void AbortAllFrom(PeerId requester)
     {
         string[] ids;
@@ -66,7 +68,9 @@ internal sealed class Invocations
 
 /// <summary>An invocation that is waiting for a client's result.</summary>
 /// <param name="Client">The invoked client.</param>
-/// <param name="Type">The result type. A result for another server stays raw, because only that server knows the type.</param>
+/// <param name="Type">
+/// The result type. A result for another server is not deserialized here, because only the invoking server knows the type.
+/// </param>
 /// <param name="Requester">The invoking server, or null for this server.</param>
 /// <param name="Complete">Receives the result, or null if there will be none. Called once, by the caller that removed the invocation.</param>
 internal sealed record Invocation(HubClient Client, Type Type, PeerId? Requester, Action<CompletionMessage?> Complete);

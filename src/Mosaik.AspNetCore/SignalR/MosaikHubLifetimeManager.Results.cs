@@ -7,7 +7,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <content>Client results. Failures throw the same exception types as without a backplane.</content>
+/// <content>Client results. Failures throw the same exception types as SignalR does without a backplane.</content>
 internal sealed partial class MosaikHubLifetimeManager<THub>
 {
     public override async Task<T> InvokeConnectionAsync<T>(string connectionId, string methodName, object?[] args, CancellationToken cancellationToken)

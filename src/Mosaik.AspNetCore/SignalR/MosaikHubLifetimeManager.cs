@@ -11,8 +11,8 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.SignalR;
 
 /// <summary>
-/// Manages a hub that spans several servers. A message is serialized once per hub protocol, delivered to the local clients, and sent to the
-/// servers that subscribe to one of its connections, groups or users.
+/// Manages a hub that spans several servers. A message is serialized once per hub protocol, delivered to the local clients, and sent to
+/// every server that subscribes to a target connection, group or user.
 /// </summary>
 internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManager<THub>, IAsyncDisposable, IDisposable
     where THub : Hub
@@ -65,7 +65,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
     {
         ArgumentNullException.ThrowIfNull(connectionId);
 
-        // A send to a single local client can apply that client's backpressure, because it delays no other client.
+        // With a single local recipient, the caller can wait for the write (backpressure), because no other client is delayed.
         return Clients.Find(connectionId) is { } client
             ? client.Connection.WriteAsync(new InvocationMessage(methodName, args), cancellationToken).AsTask()
             : SendAsync(HubDatumKind.Connections, [HubNames.Canonical(connectionId)], [], methodName, args, cancellationToken);
@@ -111,8 +111,9 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         names.Count == 0 ? [] : [.. names.OfType<string>().Select(HubNames.Canonical).Distinct(StringComparer.Ordinal)];
 
     /// <summary>
-    /// The error for a message whose strings and byte arrays alone exceed the limit. The built-in hub protocols would allocate several times
-    /// its size before it could be measured. Another protocol may compress, so its messages are only measured afterwards.
+    /// Returns an exception if the string and byte array arguments alone exceed the size limit, and null otherwise. Checking before
+    /// serialization avoids allocating several times the message size. The check applies only if a built-in hub protocol is in use, because
+    /// a custom protocol may compress the message.
     /// </summary>
     private DatumTooLargeException? CheckSize(object?[] args)
     {
@@ -146,7 +147,10 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         return publishing;
     }
 
-    /// <summary>As without a backplane, an unknown connection is not an error, because it may have just closed.</summary>
+    /// <summary>
+    /// Adds a connection to a group or removes it. As in SignalR without a backplane, an unknown connection is not an error, because it may
+    /// have just closed.
+    /// </summary>
     private async Task SetMemberAsync(string connectionId, string groupName, bool isMember, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(connectionId);

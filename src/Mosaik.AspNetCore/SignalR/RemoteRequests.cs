@@ -3,8 +3,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>The pending requests of this server about connections on other servers. Thread-safe.</summary>
-/// <param name="lastId">The initial request id. It must exceed the ids of this node's earlier runs, whose responses may still arrive.</param>
+/// <summary>Tracks this server's pending requests for operations on client connections that other servers host. Thread-safe.</summary>
+/// <param name="lastId">
+/// The initial request id. It must exceed all ids used before this node restarted, because responses to those requests may still arrive.
+/// </param>
 internal sealed class RemoteRequests(ulong lastId)
 {
     private const int Capacity = 100_000;
@@ -68,7 +70,9 @@ internal sealed class RemoteRequests(ulong lastId)
         }
     }
 
-    /// <summary>Stops waiting for a server, which has left with its connections or is unreachable.</summary>
+    /// <summary>
+    /// Stops waiting for a server's response, because the server has left gracefully (<paramref name="hasLeft"/>) or is unreachable.
+    /// </summary>
     public void GiveUp(RemoteRequest request, PeerId server, bool hasLeft)
     {
         lock (_lock)
@@ -149,10 +153,12 @@ internal sealed class RemoteRequest(ulong id, List<(PeerId Peer, bool IsLikely)>
     /// </summary>
     public List<PeerId> Unconfirmed { get; } = [];
 
-    /// <summary>The servers that may still have the connection. Guarded by the lock of <see cref="RemoteRequests"/>.</summary>
+    /// <summary>
+    /// The servers that have not yet been ruled out as the connection's host. Guarded by the lock of <see cref="RemoteRequests"/>.
+    /// </summary>
     public HashSet<PeerId> PendingServers { get; } = [.. servers.Select(static server => server.Peer)];
 
-    /// <summary>The server that has the connection. Guarded by the same lock.</summary>
+    /// <summary>The server that hosts the connection. Guarded by the lock of <see cref="RemoteRequests"/>.</summary>
     public PeerId? Owner { get; set; }
 
     /// <summary>Whether <see cref="Result"/> is null because the owner became unreachable. It is set before the result.</summary>
@@ -164,6 +170,9 @@ internal sealed class RemoteRequest(ulong id, List<(PeerId Peer, bool IsLikely)>
     /// <summary>The client's result of an invocation, or null if there will be none.</summary>
     public Completion<HubPayload?> Result { get; } = new();
 
-    /// <summary>Whether the server's last known connections include this one, or it does not announce its connections.</summary>
+    /// <summary>
+    /// Whether the server probably hosts the connection. That is assumed if the server has announced the connection, or does not announce
+    /// its connections at all.
+    /// </summary>
     public bool IsLikelyAt(PeerId server) => servers.Contains((server, true));
 }

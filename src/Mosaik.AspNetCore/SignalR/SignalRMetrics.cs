@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>The instruments <c>mosaik.signalr.*</c> of one hub.</summary>
+/// <summary>The <c>mosaik.signalr.*</c> metrics of one hub.</summary>
 internal sealed class SignalRMetrics
 {
     private readonly GuardedCounter _unconfirmed;
@@ -23,9 +23,9 @@ internal sealed class SignalRMetrics
         TagList Result(string result) => [.. labels, new("result", result)];
     }
 
-    /// <summary>Counts a call that throws because the server that has the connection does not respond.</summary>
+    /// <summary>Counts a call that failed because the server hosting the connection did not respond.</summary>
     public void Failed() => _unconfirmed.Add(1, _failed);
 
-    /// <summary>Counts a connection that is treated as closed, although some server could not be asked.</summary>
+    /// <summary>Counts a connection that is assumed to be closed although not all servers could be queried.</summary>
     public void AssumedClosed() => _unconfirmed.Add(1, _assumedClosed);
 }

@@ -5,8 +5,8 @@ using Mosaik.Networking;
 namespace Mosaik.Aspire.Driver;
 
 /// <summary>
-/// The AppHost's node, through which replicas discover each other, because they have no fixed ports or DNS name when run locally. It has no
-/// other role. Thread-safe.
+/// A seed node that runs inside the AppHost. Its only purpose is to let replicas discover each other, because locally run replicas have no
+/// fixed ports or DNS name. Thread-safe.
 /// </summary>
 internal sealed class AppHostSeedNode(string network, ParameterResource key) : IAsyncDisposable
 {
@@ -14,7 +14,9 @@ internal sealed class AppHostSeedNode(string network, ParameterResource key) : I
     private readonly CancellationTokenSource _stopping = new();
     private Task<Network>? _node;
 
-    /// <summary>Returns the node's address. The first call starts the node as soon as the key has a value.</summary>
+    /// <summary>
+    /// Returns the node's address. The first call waits for the network key parameter to have a value, and then starts the node.
+    /// </summary>
     public async Task<string> AddressAsync(CancellationToken cancellationToken)
     {
         Task<Network> node;

@@ -3,7 +3,7 @@ using Aspire.Hosting.ApplicationModel;
 namespace Mosaik.Aspire.Driver;
 
 /// <summary>Detects deployment targets that need extra setup for Mosaik or do not support it (docs/web/aspire.md#publishing).</summary>
-/// <remarks>The targets are recognized by the names of their types, so that an AppHost needs only the package of its own target.</remarks>
+/// <remarks>Targets are recognized by type name, so that this package does not have to reference the package of every target.</remarks>
 internal static class PublishTargets
 {
     /// <summary>The warnings for a network that is published together with these resources.</summary>

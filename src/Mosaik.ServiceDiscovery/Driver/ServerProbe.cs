@@ -6,8 +6,8 @@ using Mosaik.Waiting;
 namespace Mosaik.ServiceDiscovery.Driver;
 
 /// <summary>
-/// Sends a heartbeat to one server every second. A crashed server stays in the catalog for minutes, and its connection stays open for 30 s.
-/// Thread-safe.
+/// Checks whether one server is alive by sending it a heartbeat every second. Other signals are too slow: a crashed server stays in the
+/// catalog for minutes, and its connection stays open for 30 s. Thread-safe.
 /// </summary>
 /// <param name="network">This node.</param>
 /// <param name="peer">The server's node.</param>

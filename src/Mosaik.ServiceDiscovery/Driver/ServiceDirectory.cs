@@ -13,12 +13,13 @@ using Mosaik.Waiting;
 namespace Mosaik.ServiceDiscovery.Driver;
 
 /// <summary>
-/// Tracks the servers that announce services in the catalog. A server is probed from the first query for one of its services until it
-/// withdraws its announcement, even if all providers are disposed, because YARP keeps only the change token. Thread-safe.
+/// Tracks the servers that announce services in the peer catalog. Liveness probing of a server starts with the first query for one of its
+/// services, and continues until the server withdraws its announcement. Disposing the endpoint providers does not stop the probing, because
+/// YARP discards its provider but still relies on the change token. Thread-safe.
 /// </summary>
 internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsyncDisposable, IDisposable
 {
-    /// <summary>How long after startup queries wait for the node to discover its first peer.</summary>
+    /// <summary>For this long after startup, queries wait for the node to discover its first peer.</summary>
     private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(3);
 
     private readonly Lock _lock = new();
@@ -45,7 +46,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
 
     public bool TryCreateProvider(ServiceEndpointQuery query, [NotNullWhen(true)] out IServiceEndpointProvider? provider)
     {
-        provider = new Provider(this, query); // accept every name, because its first server may join later
+        provider = new Provider(this, query); // accept every service name, because a server for it may join later
         return true;
     }
 
@@ -121,7 +122,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
                 : TimeSpan.Zero;
             if (timeout <= TimeSpan.Zero)
             {
-                // If no server responds, this process may be the one that is stalled, so return all servers instead of none.
+                // If no server responds, the cause may be a stall in this process, so return all servers instead of none.
                 foreach (var url in UrlsOf(alive.Length > 0 ? alive : servers, name, query.IncludedSchemes))
                     builder.Endpoints.Add(ServiceEndpoint.Create(new UriEndPoint(url)));
                 builder.AddChangeToken(new CancellationChangeToken(change));
@@ -165,8 +166,8 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
         var addresses = peer.Address.EndPoints.Select(static at => at.Address).ToList();
         var reached = (_network.Local.PathTo(peer.Id) as TransportAddress.Ip)?.Address;
 
-        // Container bridges have the same address on many hosts. A peer is on this host only if the address in use is local, or else all of
-        // its addresses are.
+        // One matching address does not prove that the peer is on this host, because container bridges have the same address on many hosts.
+        // Check the address of the current connection. Without a connection, all of the peer's addresses must be local.
         var own = _network.Local.Address.EndPoints.Select(static at => at.Address).ToHashSet();
         var isSameHost = reached is null ? addresses.Count > 0 && addresses.TrueForAll(IsOwn) : IsOwn(reached);
         return new ServerLocation(reached is null ? addresses : [reached, .. addresses], isSameHost || peer.Id == _network.Local.Id);

@@ -1,7 +1,8 @@
 namespace Mosaik.ServiceDiscovery.Protocol;
 
 /// <summary>
-/// An announced service and its URLs. The node's <c>services/1</c> description has one line per service: the name, then the URLs.
+/// An announced service and its URLs. A node publishes its services in its peer entry, as text under the key <c>services/1</c>. Each line
+/// has a service name followed by the URLs.
 /// </summary>
 internal sealed record ServiceOffer(string Name, IReadOnlyList<Uri> Urls)
 {

@@ -52,7 +52,7 @@ public readonly record struct CloseCode(ulong Value)
     /// <summary>10413: the consumer was disconnected because it lagged too far behind.</summary>
     public static readonly CloseCode TooSlow = new(10413);
 
-    /// <summary>10509: the stream has reached its limit of consumers, or the listener its limit of links.</summary>
+    /// <summary>10509: the stream has reached its consumer limit, or the listener has reached its link limit.</summary>
     public static readonly CloseCode NoCapacity = new(10509);
 
     /// <summary>30400: the group handshake was malformed.</summary>

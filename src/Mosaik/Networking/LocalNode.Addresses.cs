@@ -10,7 +10,7 @@ public sealed partial class LocalNode
     private bool _awaitsRelay;
 
     /// <summary>
-    /// Returns the network path to a peer: that of an open connection, or else that of the most recent one. A
+    /// Returns the network path that an open connection to the peer uses, or the most recently used path if no connection is open. A
     /// <see cref="TransportAddress.Relay"/> means that no direct path has been found so far.
     /// </summary>
     /// <param name="peer">The peer.</param>
@@ -61,7 +61,9 @@ public sealed partial class LocalNode
             return _connections.GetDirectPeers();
     }
 
-    /// <summary>Updates whether the node is reachable. Only the first relay is waited for. The caller must hold the lock.</summary>
+    /// <summary>
+    /// Updates whether the node is online. Once the node has had a relay, it never waits for a relay again. The caller must hold the lock.
+    /// </summary>
     private void UpdateOnlineState()
     {
         _awaitsRelay &= !_address.Relays.Any();

@@ -14,7 +14,10 @@ public sealed partial class LocalNode
     /// <summary>The node's recent events.</summary>
     internal NodeEventLog Events { get; } = new();
 
-    /// <summary>The key, peer name and identity errors that currently prevent this node from working with other nodes.</summary>
+    /// <summary>
+    /// The configuration errors (network key, peer name or node identity) that currently prevent this node from communicating with other
+    /// nodes.
+    /// </summary>
     internal ContactFaults Faults { get; }
 
     /// <summary>Called on any thread when a connection opens for gossip, a stream or a group. Must not block or throw.</summary>
@@ -52,7 +55,8 @@ public sealed partial class LocalNode
 
     private void RecordClosed(ITransportConnection connection)
     {
-        if (AuthenticatedTransport == Endpoint && connection.CloseInfo?.RemoteCode == CloseCode.WrongKey) // with a key, KeyedTransport reports it
+        // If this node has a network key, KeyedTransport reports the fault instead.
+        if (AuthenticatedTransport == Endpoint && connection.CloseInfo?.RemoteCode == CloseCode.WrongKey)
             Faults.Report(new ContactFault(ContactFaultKind.KeyRequired, connection.RemoteAddress.ToString()) { Peer = connection.RemoteId });
         if (connection.CloseInfo?.Kind == TransportCloseKind.TimedOut && TryGetRtt(connection.RemoteId) is null)
             RecordEvent(new NodeEvent(NodeEventKind.Silent, connection.RemoteId));

@@ -109,7 +109,10 @@ public sealed partial class LocalNode
     /// <summary>A token that is cancelled when the node stops.</summary>
     public CancellationToken Termination => _context.Termination;
 
-    /// <summary>The transport for all of the node's connections. If the network has a key, both sides have proved that they have it.</summary>
+    /// <summary>
+    /// The transport for all of the node's connections. If the network has a key, this transport returns only connections on which both
+    /// sides have proved knowledge of the key.
+    /// </summary>
     internal ITransport AuthenticatedTransport { get; }
 
     /// <summary>Accepts connections for the protocols of subsystems.</summary>
@@ -215,8 +218,8 @@ public sealed partial class LocalNode
     }
 
     /// <summary>
-    /// Opens a link to another process that uses this node's identity, at addresses that this node does not recognize as its own. The
-    /// address book is not updated.
+    /// Opens a link to another process that appears to use this node's identity. <paramref name="addresses"/> are addresses that do not
+    /// belong to this node. The address book is not updated.
     /// </summary>
     /// <exception cref="LinkException">The peer cannot be reached.</exception>
     internal async ValueTask<Link> OpenLinkToDuplicateAsync(
@@ -233,7 +236,9 @@ public sealed partial class LocalNode
         }
     }
 
-    /// <summary>Starts a task that completes when its connection closes. The node awaits it at shutdown.</summary>
+    /// <summary>
+    /// Starts a task that serves a connection. The task must complete when that connection closes, because the node awaits it at shutdown.
+    /// </summary>
     internal void StartBackgroundTask(Func<Task> body) => _tasks.Start(body);
 
     /// <summary>Modifies the address book. The callback runs under the node's lock and must not block.</summary>

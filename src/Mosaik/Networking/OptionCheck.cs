@@ -54,7 +54,7 @@ internal static class OptionCheck
             property,
             string.Create(CultureInfo.InvariantCulture, $"must be between 1 ms and {days} {(days == 1 ? "day" : "days")}"));
 
-    /// <summary>Requires a multiple of one millisecond, the precision in which other group members see the value.</summary>
+    /// <summary>Requires a multiple of one millisecond, because the value becomes part of the group id with millisecond precision.</summary>
     public static void WholeMilliseconds(TimeSpan value, [CallerArgumentExpression(nameof(value))] string property = "") =>
         Require(
             value.Ticks % TimeSpan.TicksPerMillisecond == 0,

@@ -76,7 +76,8 @@ public sealed class NetworkProtocols
     /// <param name="cancellationToken">A token that cancels the connection attempt.</param>
     /// <returns>The link, which the caller must dispose.</returns>
     /// <exception cref="LinkException">
-    /// The peer cannot be reached, does not serve the protocol, has incompatible message types, or does not meet the options.
+    /// The peer cannot be reached, does not serve the protocol, has incompatible message types, or is rejected by
+    /// <paramref name="options"/>.
     /// </exception>
     /// <exception cref="DiscoveryException">
     /// The peer is not in the catalog, and it belongs to another network or cannot be reached.

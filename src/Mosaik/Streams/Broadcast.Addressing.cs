@@ -4,20 +4,25 @@ using Mosaik.Streams.Protocol.Broadcasting;
 namespace Mosaik.Streams;
 
 /// <content>
-/// Messages to selected nodes. They stay in order with the sender's other messages. Nodes of earlier releases receive all of them,
-/// so a receiver must be able to tell from a message whether it is meant for it.
+/// Sends messages to selected nodes. These messages stay in order with the sender's other messages. Nodes that run earlier releases receive
+/// every message regardless of its recipients, so the message's content must identify the intended receivers.
 /// </content>
 public sealed partial class Broadcast<T>
 {
-    /// <summary>Sends a message to one peer. Waits only while that peer's buffer is full, or behind an earlier message for it.</summary>
+    /// <summary>
+    /// Sends a message to one peer. Waits only if that peer's buffer is full or an earlier message to that peer is still waiting.
+    /// </summary>
     internal ValueTask SendToAsync(PeerId peer, T datum, CancellationToken cancellationToken = default) =>
         SendAsync(datum, [peer], topics: null, cancellationToken);
 
-    /// <summary>Sends a message to several peers. Backpressure comes only from the fastest of them.</summary>
+    /// <summary>Sends a message to several peers. Waits for buffer space only if even the fastest recipient's buffer is full.</summary>
     internal ValueTask SendToAsync(IReadOnlyCollection<PeerId> peers, T datum, CancellationToken cancellationToken = default) =>
         SendAsync(datum, [.. peers], topics: null, cancellationToken);
 
-    /// <summary>Sends a message once to each node that subscribes to one of the topics, or whose subscriptions are not known to be current.</summary>
+    /// <summary>
+    /// Sends a message once to each node that subscribes to any of the topics. A node also receives the message if this node's copy of its
+    /// subscriptions may be outdated.
+    /// </summary>
     internal ValueTask PublishAsync(Topic[] topics, T datum, CancellationToken cancellationToken = default) =>
         SendAsync(datum, peers: null, topics, cancellationToken);
 
@@ -28,7 +33,7 @@ public sealed partial class Broadcast<T>
     /// </summary>
     internal ValueTask SubscribeAsync(Topic topic) => _router.SubscribeAsync(topic);
 
-    /// <summary>Reverses one <see cref="SubscribeAsync"/>.</summary>
+    /// <summary>Removes the reference that one <see cref="SubscribeAsync"/> call added.</summary>
     internal void Unsubscribe(Topic topic) => _router.Unsubscribe(topic);
 
     /// <inheritdoc cref="Driver.Broadcasting.Router.SubscribersOf"/>

@@ -12,8 +12,8 @@ public sealed partial class Broadcast<T> : ILingering
     private int _hasEnded;
 
     /// <summary>
-    /// Returns whether anything was sent that other nodes must receive. Set by owners that also send greetings or heartbeats. If null,
-    /// every message counts.
+    /// Returns whether any message was sent that is worth delaying shutdown for. A component that also sends greetings or heartbeats sets
+    /// this callback to exclude them. If null, any recent message delays shutdown.
     /// </summary>
     internal Func<bool>? HasDataToDeliver { get; set; }
 
@@ -67,7 +67,10 @@ public sealed partial class Broadcast<T> : ILingering
             await (pause ??= new Signal(_context.Scheduler, _context.TimeProvider)).WaitAsync(PollInterval, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Stops waiting for listeners, and warns if recent messages did not reach a peer that cannot detect the gap.</summary>
+    /// <summary>
+    /// Stops lingering. Logs a warning if a peer never connected, because that peer has missed the recent messages and cannot detect the
+    /// loss.
+    /// </summary>
     private void End()
     {
         if (Interlocked.Exchange(ref _hasEnded, 1) != 0)

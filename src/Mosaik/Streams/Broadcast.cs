@@ -64,7 +64,7 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
     /// <summary>The stream id that participating nodes list in their peer entries.</summary>
     internal StreamId StreamId => _sender.Producer.StreamId;
 
-    /// <summary>Whether a peer that lists the broadcast is not yet connected in both directions.</summary>
+    /// <summary>Whether some peer that advertises the broadcast is not yet connected in both directions.</summary>
     internal bool IsJoining => _context.Discovery.Catalog.PeersOf(StreamId).Select(static peer => peer.Id)
         .Except(Listeners.Intersect(_listener.Senders)).Any(peer => peer != _context.LocalId);
 
@@ -76,11 +76,11 @@ public sealed partial class Broadcast<T> : IAsyncEnumerable<BroadcastMessage<T>>
         _sender.Producer.When.Subscribed().AtLeast(count).WaitAsync(cancellationToken);
 
     /// <summary>
-    /// Sends a message to all other nodes. The call completes immediately, even without listeners, unless all listeners
-    /// are <see cref="BroadcastOptions.BufferSize"/> messages behind. It then waits for them, or for
-    /// <see cref="BroadcastOptions.StallTimeout"/> if they make no progress.
+    /// Sends a message to all other nodes. The call normally completes immediately, even without listeners. If all listeners are
+    /// <see cref="BroadcastOptions.BufferSize"/> messages behind, it waits for a listener to catch up, or for at most
+    /// <see cref="BroadcastOptions.StallTimeout"/> if no listener makes progress.
     /// </summary>
-    /// <param name="datum">The message. It is serialized and assigned its position in the order during the call.</param>
+    /// <param name="datum">The message. It is serialized before the method returns, and messages are delivered in call order.</param>
     /// <param name="cancellationToken">A token that cancels the wait. The message is still sent.</param>
     /// <exception cref="ChannelClosedException">The broadcast or the network was closed.</exception>
     /// <exception cref="DatumEncodingException">The message could not be serialized.</exception>

@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams;
 
 /// <summary>
-/// A message that another node sent in a <see cref="Broadcast{T}"/>, or a gap marker that reports that some of its
-/// messages may have been lost.
+/// An item received from a <see cref="Broadcast{T}"/>: either another node's message, or a gap marker indicating that messages from that
+/// node may have been lost.
 /// </summary>
 /// <typeparam name="T">The message type.</typeparam>
 [SuppressMessage("Performance", "CA1815", Justification = "messages with equal content are still distinct")]

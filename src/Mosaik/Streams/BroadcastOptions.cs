@@ -11,8 +11,8 @@ namespace Mosaik.Streams;
 public sealed record BroadcastOptions
 {
     /// <summary>
-    /// The number of messages by which the fastest listener can lag before senders wait (backpressure). A listener that
-    /// lags by twice this number receives a gap. The default is 16,384.
+    /// The number of messages by which the fastest listener can lag before senders wait (backpressure). A listener that lags by twice this
+    /// number loses messages and receives a gap marker. The default is 16,384.
     /// </summary>
     public int BufferSize { get; init; } = 16_384;
 
@@ -20,8 +20,8 @@ public sealed record BroadcastOptions
     public long MaxBufferedBytes { get; init; } = 32L * 1024 * 1024;
 
     /// <summary>
-    /// How long senders wait while the buffer is full and no listener makes progress. The stalled listeners then
-    /// receive a gap. The default is 5 seconds.
+    /// How long senders wait while the buffer is full and no listener makes progress. The stalled listeners then lose messages and receive
+    /// a gap marker. The default is 5 seconds.
     /// </summary>
     public TimeSpan StallTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
@@ -50,7 +50,9 @@ public sealed record BroadcastOptions
     /// </summary>
     public DatumFormat? Format { get; init; }
 
-    /// <summary>Whether the node announces the topics to which it subscribes, and can publish to those of other nodes.</summary>
+    /// <summary>
+    /// Whether topic routing is enabled: the node announces its topic subscriptions, and can publish a message to a topic's subscribers.
+    /// </summary>
     internal bool HasTopics { get; init; }
 
     /// <summary>

@@ -28,7 +28,7 @@ public sealed class ChannelCondition
     private readonly bool _inverted;
     private readonly ImmutableArray<Func<PeerEntry, bool>> _predicates;
 
-    // Created by the first wait, under the set's lock. From then on, the set reports every change.
+    // Created by the first wait, under the ChannelSet's lock. From then on, the ChannelSet reports every change to this condition.
     private ConditionSource? _source;
     private Condition? _waits;
     private int _waiting;
@@ -53,7 +53,7 @@ public sealed class ChannelCondition
     /// </summary>
     public bool IsMet => _set.Locked(Evaluate);
 
-    /// <summary>The count of matching channels, which the set keeps current. Null until the first wait.</summary>
+    /// <summary>The count of matching channels, which the <see cref="ChannelSet"/> keeps up to date. Null until the first wait.</summary>
     internal ChannelTally? Tally { get; private set; }
 
     /// <summary>
@@ -154,18 +154,18 @@ public sealed class ChannelCondition
     /// <summary>Creates an empty tally with this condition's minimum and predicates.</summary>
     internal ChannelTally NewTally() => new(_minimum, _inverted, _predicates);
 
-    /// <summary>Called by the set, under its lock, after every change that the tally has counted.</summary>
+    /// <summary>Called by the <see cref="ChannelSet"/>, under its lock, after each update of the tally.</summary>
     internal void OnChanged()
     {
         // A predicate is user code, so its exception fails only the waits on this condition.
         if (Tally!.Error is { } error) // only conditions with a tally are registered
             _source!.Fail(error); // created together with the tally
         else
-            _source!.Set(Tally.IsMet); // as above
+            _source!.Set(Tally.IsMet); // created together with the tally
     }
 
-    /// <summary>Called by the set, under its lock, when the stream closes.</summary>
-    internal void OnClosed(Func<Exception> error) => _source!.Fail(error); // as above
+    /// <summary>Called by the <see cref="ChannelSet"/>, under its lock, when the stream closes.</summary>
+    internal void OnClosed(Func<Exception> error) => _source!.Fail(error); // a registered condition has a source
 
     private bool Evaluate()
     {
@@ -192,7 +192,8 @@ public sealed class ChannelCondition
                 _set.Register(this);
         }
 
-        // The set holds a strong reference during a wait, because there may be no other reference to the condition.
+        // The ChannelSet normally references conditions weakly. During a wait it needs a strong reference, because nothing else may
+        // reference the condition.
         if (_waiting++ == 0)
             _set.Hold(this);
         return _waits!; // created together with the source

@@ -137,7 +137,7 @@ public sealed class ChannelInfo
         Volatile.Write(ref _bytes, _bytes + bytes);
     }
 
-    /// <summary>Sets the amounts that were counted as sent but were not delivered.</summary>
+    /// <summary>Records how many of the messages and bytes that were counted as sent were not delivered.</summary>
     internal void SetUndelivered(long datums, long bytes)
     {
         Volatile.Write(ref _undeliveredDatums, datums);

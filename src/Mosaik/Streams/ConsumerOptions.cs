@@ -69,9 +69,9 @@ public sealed record ConsumerOptions<T>
     public int? MaxDatumBytes { get; init; }
 
     /// <summary>
-    /// An access rule that returns true for the producers to subscribe to. It is evaluated when a producer appears,
-    /// when its peer entry changes and, if the rule reads the round-trip time, when that changes. It must be fast and
-    /// must not block. If it throws, the producer is rejected. Null (the default) subscribes to all producers.
+    /// An access rule that returns true for the producers to subscribe to. It is evaluated when a producer appears and when the producer's
+    /// peer entry changes. A rule that reads the round-trip time is also evaluated when the round-trip time changes. The rule must be fast
+    /// and must not block. If it throws, the producer is rejected. Null (the default) subscribes to all producers.
     /// </summary>
     public Func<PeerInfo, bool>? SubscribeIf { get; init; }
 
@@ -100,7 +100,7 @@ public sealed record ConsumerOptions<T>
     /// </summary>
     public DatumFormat? Format { get; init; }
 
-    /// <summary>Identifies the producers to warn about because they use another format.</summary>
+    /// <summary>Identifies producers that publish this stream in another format, so that the consumer can warn about them.</summary>
     internal FormatMismatch? Mismatch { get; init; }
 
     /// <summary>

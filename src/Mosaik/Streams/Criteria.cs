@@ -53,7 +53,7 @@ public sealed class Criteria : IEquatable<Criteria>
     /// <summary>The conditions, in the order in which they were added.</summary>
     internal ImmutableArray<Criterion> Conditions { get; }
 
-    /// <summary>The encoded filter, which follows the ids in the handshake. It is empty for <see cref="Default"/>.</summary>
+    /// <summary>The encoded filter, which is appended to the subscription handshake. It is empty for <see cref="Default"/>.</summary>
     internal ReadOnlyMemory<byte> Encoded { get; }
 
     /// <summary>Returns a filter that also requires a field or property to equal one of the given values.</summary>
@@ -139,8 +139,8 @@ public sealed class Criteria : IEquatable<Criteria>
     internal static Criteria FromWire(ImmutableArray<Criterion> conditions) => new(conditions);
 
     /// <summary>
-    /// Returns a member's converter. Prefers the message's type shape, because under Native AOT the member's type may have no shape of its
-    /// own.
+    /// Returns the converter for a field or property. It is obtained through the message's type shape if possible, because under Native AOT
+    /// no separate shape may have been generated for the field's type.
     /// </summary>
     private static PostcardConverter<TValue> ConverterOf<TDatum, TValue>(Expression<Func<TDatum, TValue>> member)
     {

@@ -10,8 +10,8 @@ public enum DatumLossCause
     TooLarge = 1,
 
     /// <summary>
-    /// The producer disconnected the consumer because it read too slowly. Messages sent before the consumer
-    /// resubscribes, shortly afterwards, are lost.
+    /// The producer disconnected the consumer for reading too slowly. The consumer resubscribes shortly afterwards, and messages sent in
+    /// the meantime are lost.
     /// </summary>
     TooSlow = 2,
 

@@ -78,7 +78,7 @@ public sealed partial class NetworkStreams
         }
     }
 
-    /// <summary>Closes a disposed broadcast that is still lingering, so that a new broadcast can use its name.</summary>
+    /// <summary>Closes a disposed broadcast that is still waiting for peers to connect, so that a new broadcast can use its name.</summary>
     internal void ReleaseDisposedBroadcast(StreamId stream)
     {
         ILingering? previous;
@@ -88,7 +88,7 @@ public sealed partial class NetworkStreams
             previous.Release();
     }
 
-    /// <summary>Before a graceful shutdown, gives peers that are still connecting the time to receive what the broadcasts have sent.</summary>
+    /// <summary>Delays a graceful shutdown, so that peers that are still connecting can receive recent broadcast messages.</summary>
     internal async ValueTask LingerAsync(TimeSpan limit)
     {
         var until = _context.Now + limit;

@@ -18,8 +18,8 @@ public sealed partial class NetworkStreams
 {
     private static readonly StreamId Unnamed = "";
 
-    // The table of producers and the streams in the node's peer entry change together under this lock, so that a stream
-    // that is closed and recreated concurrently stays listed. Lock order: this lock, then a producer's.
+    // This lock guards both the producer table and the stream list in the node's peer entry. They change together, so a stream that is
+    // concurrently closed and recreated stays advertised. Lock order: this lock, then a producer's lock.
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
     private readonly Dictionary<StreamId, ProducerDriver> _producers = [];
@@ -77,7 +77,7 @@ public sealed partial class NetworkStreams
     /// <inheritdoc cref="Produce{T}(ProducerOptions{T})" path="/typeparam"/>
     /// <param name="options">The options, or null for the defaults.</param>
     /// <exception cref="ProducerExistsException">
-    /// This node already produces the stream. The exception can open a handle to it.
+    /// This node already produces the stream. Call <see cref="ProducerExistsException.OpenExisting{T}"/> to get a handle to it.
     /// </exception>
     /// <exception cref="MosaikConfigurationException">An option is invalid. The message names it.</exception>
     /// <exception cref="StreamTypeMismatchException">The stream exists with a different message type.</exception>
@@ -122,7 +122,8 @@ public sealed partial class NetworkStreams
                 }
             }
 
-            // The new driver may replace one whose last handle is closing. The old driver drains independently.
+            // The table may still contain an old driver whose last handle is closing. The new driver replaces it, and the old driver drains
+            // independently.
             var driver = new ProducerDriver<T>(_context, id, AliasOf<T>(id), options);
             List(driver);
             if (_producers.TryGetValue(id, out var leaving))
@@ -256,8 +257,8 @@ public sealed partial class NetworkStreams
     }
 
     /// <summary>
-    /// Stops all streams. Producers drain and close with code 204, consumers close with code 102, and queued messages stay readable.
-    /// Repeated calls also wait for completion.
+    /// Stops all streams. Producers drain and close with GracefulShutdown, and consumers close with Cancelled. Messages that consumers have
+    /// already received stay readable. Repeated calls also wait for completion.
     /// </summary>
     internal async ValueTask StopAsync()
     {
@@ -283,7 +284,10 @@ public sealed partial class NetworkStreams
 
     private static StreamId DefaultIdOf<T>() => WireNames.Of<T>();
 
-    /// <summary>For a stream with its type's default id, returns the id that Rust derives for the type, if that differs.</summary>
+    /// <summary>
+    /// Returns the id that Rust mosaik derives from the message type. Returns null if the stream does not use the type's default id, or if
+    /// the type has no separate Rust name.
+    /// </summary>
     private static StreamId? AliasOf<T>(StreamId id)
     {
         try
@@ -305,7 +309,9 @@ public sealed partial class NetworkStreams
         return given ?? DefaultIdOf<T>();
     }
 
-    /// <summary>Adds a new stream to the node's peer entry. If it does not fit, the stream is closed before any peer sees it.</summary>
+    /// <summary>
+    /// Adds a new stream to the node's peer entry. If the entry would exceed its size limit, the stream is closed before any peer sees it.
+    /// </summary>
     private void List(ProducerDriver driver)
     {
         try

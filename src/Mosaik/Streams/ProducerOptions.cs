@@ -63,10 +63,10 @@ public sealed record ProducerOptions<T>
     public int? MaxDatumBytes { get; init; }
 
     /// <summary>
-    /// An access rule that returns true for the peers that may subscribe. It is evaluated when a consumer subscribes,
-    /// when its peer entry changes and, if the rule reads the round-trip time, when that changes. A consumer that no
-    /// longer satisfies it is disconnected with the close code <c>NotAllowed</c>. The rule must be fast and must not
-    /// block. If it throws, the consumer is rejected. Null (the default) accepts all peers in the catalog.
+    /// An access rule that returns true for the peers that may subscribe. It is evaluated when a consumer subscribes and when the
+    /// consumer's peer entry changes. A rule that reads the round-trip time is also evaluated when the round-trip time changes. A consumer
+    /// that no longer satisfies the rule is disconnected with the close code <c>NotAllowed</c>. The rule must be fast and must not block.
+    /// If it throws, the consumer is rejected. Null (the default) accepts all peers in the catalog.
     /// </summary>
     public Func<PeerInfo, bool>? AcceptIf { get; init; }
 

@@ -8,10 +8,7 @@ namespace Mosaik.Streams;
 /// An immutable definition of a stream that its producers and consumers share, typically in a <c>static readonly</c>
 /// field. It is the equivalent of the <c>stream!</c> macro in Rust mosaik.
 /// </summary>
-/// <remarks>
-/// Each side enforces the requirements on the other side: producers enforce <see cref="ConsumersMust"/>, and consumers
-/// enforce <see cref="ProducersMust"/>.
-/// </remarks>
+/// <remarks>Producers enforce <see cref="ConsumersMust"/>, and consumers enforce <see cref="ProducersMust"/>.</remarks>
 /// <typeparam name="T">The message type.</typeparam>
 public sealed record StreamDefinition<T>
 {

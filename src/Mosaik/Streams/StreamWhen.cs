@@ -33,9 +33,8 @@ public sealed class StreamWhen
     public Condition Offline() => _online.Level.Not();
 
     /// <summary>
-    /// Returns a condition that signals each transition to online. The first wait completes immediately if the producer
-    /// or consumer is online. Each later wait completes once it has come online again, even if it has since gone
-    /// offline.
+    /// Returns a condition that signals each transition to online. The first wait completes immediately if the producer or consumer is
+    /// online. Each later wait completes after another transition to online, even if the producer or consumer has since gone offline.
     /// </summary>
     public Condition CameOnline() => _online.Condition;
 

@@ -9,14 +9,14 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 internal readonly record struct CallerScheduler(TaskScheduler Scheduler, SynchronizationContext? Context)
 {
     /// <summary>
-    /// The delay after which the factory starts on the thread pool. A caller that blocks its context on the result would otherwise
-    /// deadlock.
+    /// How long to wait for the caller's synchronization context before starting the factory on the thread pool instead. Without this
+    /// fallback, a caller that waits synchronously for the result would deadlock.
     /// </summary>
     private static readonly TimeSpan MaxContextDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The equivalent delay for a task scheduler. It is longer, because the factory of a grain that is merely busy may fail on any other
-    /// thread.
+    /// How long to wait for the caller's task scheduler. This delay is longer, because an Orleans grain may just be busy, and its factory
+    /// may fail if it runs outside the grain's scheduler.
     /// </summary>
     private static readonly TimeSpan MaxSchedulerDelay = TimeSpan.FromSeconds(5);
 

@@ -3,13 +3,16 @@ using Microsoft.Extensions.Caching.Hybrid;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-/// <summary>The options of one call, completed with the defaults.</summary>
+/// <summary>The effective options of one cache call, with defaults applied.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct EntrySettings(HybridCacheEntryFlags Flags, TimeSpan Expiration, TimeSpan LocalExpiration)
 {
     private static readonly TimeSpan DefaultExpiration = TimeSpan.FromMinutes(5), MaxExpiration = TimeSpan.FromDays(36_500);
 
-    /// <summary>A call's <c>Expiration</c> overrides both default expirations, and the local expiration never exceeds the overall one of the same options.</summary>
+    /// <summary>
+    /// Merges the options of a call with the defaults. The call's <c>Expiration</c> overrides both default expirations. Within one options
+    /// object, <c>LocalCacheExpiration</c> is capped at <c>Expiration</c>.
+    /// </summary>
     public static EntrySettings Resolve(HybridCacheEntryOptions? options, HybridCacheEntryOptions? defaults) => new(
         options?.Flags ?? defaults?.Flags ?? HybridCacheEntryFlags.None,
         Min(options?.Expiration ?? defaults?.Expiration ?? DefaultExpiration, MaxExpiration),

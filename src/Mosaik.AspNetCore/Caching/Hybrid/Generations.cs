@@ -5,27 +5,32 @@ using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-/// <summary>A generation that a value was loaded under. The value is valid only while that generation is current.</summary>
+/// <summary>
+/// The generation (version number) that a key or tag had when a value was loaded. The value is valid only while that generation is current.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Dependency(ulong Id, ulong Generation)
 {
-    /// <summary>Whether <see cref="SharedValues"/> may have a value for this generation. Other generations are not looked up there.</summary>
+    /// <summary>Whether <see cref="SharedValues"/> may have a value for this generation. If false, the lookup is skipped.</summary>
     public bool MayHaveValue => ulong.IsOddInteger(Generation);
 }
 
 /// <summary>
-/// The current generation of every key and tag, in a Mosaik cache that all servers share. To invalidate a key or tag is to remove its
-/// generation. A generation that is evicted or lost therefore causes a miss and never a stale value, and memory is bounded by that cache.
+/// Stores the current generation of every key and tag in a Mosaik cache that all servers share. A key or tag is invalidated by removing its
+/// generation. Evicting or losing a generation therefore causes a miss, never a stale value, and the shared cache's size limit bounds the
+/// memory usage.
 /// </summary>
 /// <remarks>Keys and tags are identified by their digests. A collision only invalidates an additional value.</remarks>
 /// <param name="cache">The shared cache.</param>
-/// <param name="seed">Differs between servers and between starts, so that no generation is used twice.</param>
+/// <param name="seed">
+/// The starting point for new generation numbers. It must differ between servers and between restarts, so that no generation is used twice.
+/// </param>
 internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyncDisposable
 {
     /// <summary>The tag that every entry has.</summary>
     public const string Wildcard = "*";
 
-    /// <summary>How long the servers remember what they need to repair concurrent writes to the L2 cache.</summary>
+    /// <summary>How long the servers retain the timestamps and values that are needed to repair concurrent writes to the L2 cache.</summary>
     public static readonly TimeSpan RaceWindow = TimeSpan.FromMinutes(1);
 
     private static readonly TimeSpan MinIdleLifetime = TimeSpan.FromHours(1);
@@ -53,7 +58,8 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     public Dependency Find(ulong id) => new(id, cache.TryGet(id, out var generation) ? generation : 0);
 
     /// <summary>
-    /// Whether the id certainly has no generation. False while this server is joining, because it would have to ask the others.
+    /// Whether the id is known to have no generation. Returns false while this server is joining, because its copy of the cache is still
+    /// incomplete.
     /// </summary>
     public bool IsKnownAbsent(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
 
@@ -87,17 +93,21 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
         await cache.SetAsync(next.Id, next.Generation, null, IdleLifetime(lifetime), CancellationToken.None).ConfigureAwait(false);
 
     /// <summary>
-    /// Returns a time at which a tag's generation existed, and which therefore follows all earlier removals. Servers that restore the tag's
-    /// L2 removal mark concurrently get the same time, so that they do not invalidate each other's entries.
+    /// Agrees with the other servers on a time at which the tag's generation already existed. This time is later than all previous removals
+    /// of the tag. Servers use it to restore the tag's removal mark (the removal time stored in the L2 cache). If they wrote different
+    /// times, they would invalidate each other's entries.
     /// </summary>
     public async Task<long> AgreeOnTimeAsync(Dependency tag, long now) =>
         (long)await GetOrAddAsync((tag.Generation << 2) | 3, (ulong)now, RaceWindow, null).ConfigureAwait(false);
 
-    /// <summary>Records when a tag was removed, for as long as its removal mark in the L2 cache may be delayed or overwritten.</summary>
+    /// <summary>
+    /// Records when a tag was removed. The record is kept for <see cref="RaceWindow"/>, because the removal mark in the L2 cache may be
+    /// delayed or overwritten during that time.
+    /// </summary>
     public async Task RecordRemovalAsync(ulong tag, long now) =>
         await cache.SetAsync(tag | 3, (ulong)now, RaceWindow, null, CancellationToken.None).ConfigureAwait(false);
 
-    /// <summary>Returns the time of <see cref="RecordRemovalAsync"/>, or 0.</summary>
+    /// <summary>Returns the time recorded by <see cref="RecordRemovalAsync"/>, or 0 if there is no record.</summary>
     public long RecentRemovalOf(ulong tag) => (long)Find(tag | 3).Generation;
 
     /// <summary>Removes a generation on this server immediately. The task completes when all servers have removed it.</summary>
@@ -106,7 +116,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>Removes a generation without waiting for the other servers.</summary>
     public void Invalidate(ulong id) => cache.Remove(id);
 
-    /// <summary>Copies the generations that a disposed instance had last.</summary>
+    /// <summary>Copies the generations that another instance held when it was disposed.</summary>
     public void Adopt(Generations previous)
     {
         foreach (var (id, generation) in previous.Final)

@@ -8,7 +8,10 @@ using Mosaik.Hosting.Driver;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-/// <summary>Replaces the <see cref="HybridCache"/> that was registered last, because a builder does not say which cache it belongs to.</summary>
+/// <summary>
+/// Replaces a registered <see cref="HybridCache"/> with Mosaik's implementation. An <c>IHybridCacheBuilder</c> does not identify its cache,
+/// so the most recent registration is replaced.
+/// </summary>
 internal static class HybridRegistration
 {
     private const string Method = "AddHybridCache().AddMosaik";
@@ -28,7 +31,8 @@ internal static class HybridRegistration
             if (last.ServiceKey != KeyedService.AnyKey)
                 services.AddSingleton<IHostedService>(provider => new EagerActivator<HybridCache>(provider, last.ServiceKey));
 
-            // The builder may also be that of an earlier unkeyed cache, which would serve stale values if it were left out.
+            // The builder could also belong to an unkeyed cache that was registered earlier. Replace that cache too, because it would
+            // otherwise serve stale values.
             if (replaced is not null || candidates.TrueForAll(static s => s.IsKeyedService))
                 return;
         }
@@ -49,8 +53,8 @@ internal static class HybridRegistration
     private sealed record Unkeyed(bool IsCertain);
 
     /// <summary>
-    /// Only the factory of a keyed cache knows the name of its options. The probe runs the factory without an L2 cache and records that
-    /// name.
+    /// Finds the named options of a keyed cache. Only the cache's service factory knows the options name, so the probe runs that factory
+    /// without an L2 cache and records which name it requests.
     /// </summary>
     private sealed class OptionsProbe(IServiceProvider services) : IServiceProvider, IOptionsMonitor<HybridCacheOptions>
     {

@@ -7,7 +7,8 @@ using Mosaik.Waiting;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>
-/// Exchanges invalidations with servers of the first releases, which have no <see cref="Generations"/>, during a rolling update or a rollback.
+/// Exchanges invalidations with legacy servers during a rolling update or a rollback. A legacy server runs an early release of this package
+/// that does not use <see cref="Generations"/>.
 /// </summary>
 internal sealed class LegacyPeers : IAsyncDisposable
 {
@@ -22,9 +23,11 @@ internal sealed class LegacyPeers : IAsyncDisposable
 
     /// <summary>Starts the receive loop.</summary>
     /// <param name="channel">The broadcast that legacy servers use.</param>
-    /// <param name="generations">Identifies the servers whose messages are redundant.</param>
-    /// <param name="invalidate">Applies an invalidation. It must not wait.</param>
-    /// <param name="missed">Is called when invalidations of a server may have been lost.</param>
+    /// <param name="generations">
+    /// Used to recognize servers that share generations. Their broadcast messages are redundant and are ignored.
+    /// </param>
+    /// <param name="invalidate">Applies an invalidation. It must not block.</param>
+    /// <param name="missed">Called when invalidations from a server may have been lost.</param>
     public LegacyPeers(Broadcast<string> channel, Generations generations, Action<InvalidationKind, string> invalidate, Action<PeerId> missed)
     {
         (_channel, _generations) = (channel, generations);
@@ -32,7 +35,8 @@ internal sealed class LegacyPeers : IAsyncDisposable
     }
 
     /// <summary>
-    /// Sends an invalidation even if no legacy server is known, because a server that is starting receives the latest messages.
+    /// Sends an invalidation. It is sent even if no legacy server is known yet, because the broadcast replays recent messages to servers
+    /// that join.
     /// </summary>
     public async Task SendAsync(InvalidationKind kind, string name) => await _channel
         .SendAsync(name.Length <= MaxNameLength && CacheText.IsWellFormed(name) ? (char)kind + name : Unknown, CancellationToken.None).ConfigureAwait(false);

@@ -4,8 +4,9 @@ using Microsoft.Extensions.Caching.Memory;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>
-/// Lets a new service provider use the entries that a disposed one left in the same <see cref="IMemoryCache"/>, by passing on its generations.
-/// That is correct only while no invalidation can have been missed: the providers ran one after the other, and none had another replica.
+/// Lets a new service provider reuse the entries that a disposed provider left in the same <see cref="IMemoryCache"/>, by copying the old
+/// provider's <see cref="Generations"/>. Reuse is safe only if no invalidation can have been missed. The providers' lifetimes must
+/// therefore not overlap, and each provider must have been the only replica.
 /// </summary>
 internal sealed class MemoryHandover
 {
@@ -42,7 +43,7 @@ internal sealed class MemoryHandover
         }
     }
 
-    /// <summary>The number of handovers so far. An entry with a lower number was adopted.</summary>
+    /// <summary>The number of handovers so far. A cache entry with a lower epoch was adopted from an earlier provider.</summary>
     public int Epoch { get; }
 
     private bool IsIntact => !_lineage.IsRevoked && _isStandalone();

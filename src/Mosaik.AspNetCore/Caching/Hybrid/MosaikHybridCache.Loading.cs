@@ -6,13 +6,17 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <content>Loading a value after a local miss.</content>
 internal sealed partial class MosaikHybridCache
 {
-    /// <summary>The maximum attempts of a load or write while its key keeps being set concurrently. After that, the result is a miss.</summary>
+    /// <summary>
+    /// The maximum number of attempts to load or write a key that other callers keep setting concurrently. When the limit is reached, the
+    /// key is treated as not cached.
+    /// </summary>
     private const int MaxAttempts = 4;
 
     private async ValueTask<T> GetAfterMissAsync<TState, T>(
         Request request, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, CancellationToken cancellationToken)
     {
-        // With a token or an L2 cache, .NET's implementation leaves the synchronization context too.
+        // Match .NET's HybridCache, which does not run the factory in the caller's synchronization context if the call is cancellable or
+        // reads an L2 cache.
         var caller = new CallerScheduler(TaskScheduler.Current, cancellationToken.CanBeCanceled || request.ReadableL2 is not null ? null : SynchronizationContext.Current);
         await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
         return await Join(request, token => caller.RunAsync(() => factory(state, token), WarnCallerBlocked)).WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -24,7 +28,10 @@ internal sealed partial class MosaikHybridCache
             HybridLog.CallerBlocked(_logger, delay, suppressed);
     }
 
-    /// <summary>Joins the load that is in progress, unless its key or a tag was invalidated after it started.</summary>
+    /// <summary>
+    /// Joins the load that is in progress for the key. Starts a new load if there is none, or if the key or a tag has been invalidated
+    /// since that load started.
+    /// </summary>
     private SharedLoad<T> Join<T>(Request request, Func<CancellationToken, ValueTask<T>> factory)
     {
         var id = (request.Key, request.Settings.Flags, typeof(T));
@@ -91,20 +98,24 @@ internal sealed partial class MosaikHybridCache
             _ = RunBoundedAsync(() => WriteSecondLevelAsync(level, request.Key, entry, dependencies[0], isReplacement: false));
         }
 
-        // A forced refresh supersedes the value that was set, which must not return when the refreshed one expires.
+        // This call skipped the cache read to force a refresh. Remove the value that an earlier SetAsync replicated, or it would be served
+        // again after the refreshed value expires.
         if (!request.ReadsShared && settings.Allows(request.L2 is null ? DisableLocalCacheWrite : DisableDistributedCacheWrite))
             await SendAsync(_values.RemoveAsync(dependencies[0])).ConfigureAwait(false);
         return payload;
     }
 
-    /// <summary>Returns the later of the value that another server has set and the L2 entry. A value that cannot be deserialized causes a miss.</summary>
+    /// <summary>
+    /// Looks up both the L2 entry and the value that another server has set, and returns whichever is newer. A value that cannot be
+    /// deserialized causes a miss.
+    /// </summary>
     private async Task<Payload<T>?> FindRemoteAsync<T>(SharedLoad<T> load, Request request)
     {
         var generation = load.Dependencies[0];
         var entry = request.ReadableL2 is { } level ? await ReadSecondLevelAsync(level, load, request).ConfigureAwait(false) : null;
         try
         {
-            // This server's own values are subject to the limits of its memory cache alone.
+            // Skip replicated values that this server set itself: once its memory cache has evicted such a value, the lookup must miss.
             if (request.ReadsShared && !_generations.IsOwn(generation) && await _values.FindAsync(generation, request.Key).ConfigureAwait(false) is { } shared
                 && !(entry?.CreatedAt >= shared.Entry.CreatedAt) && shared.Type == SharedValue.TypeOf<T>())
             {
@@ -117,7 +128,8 @@ internal sealed partial class MosaikHybridCache
                 return null;
             var payload = Deserialize<T>(entry.Value);
 
-            // An application without an L2 cache does not expect values of another release, which a lenient serializer would read incompletely.
+            // The value may come from another release of the application, and a lenient serializer would silently read it incompletely. An
+            // application without an L2 cache is not prepared for that, so verify that the value round-trips.
             if (request.L2 is null)
             {
                 Serialize(payload.Read(), out var bytes);

@@ -3,13 +3,22 @@ using Mosaik.Waiting;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-/// <content>Keeping the L2 cache consistent with the generations. It has no compare-and-swap, so a writer checks afterwards and repairs.</content>
+/// <content>
+/// Keeping the L2 cache consistent with the generations. The L2 cache has no compare-and-swap, so after each write the writer checks
+/// whether the generation has changed, and repairs the entry if necessary. A tag's mark is the L2 record of when the tag was last removed.
+/// </content>
 internal sealed partial class MosaikHybridCache
 {
-    /// <summary>While the L2 cache is stalled, further values of factories are not written to it.</summary>
+    /// <summary>
+    /// The maximum number of pending background writes. Further writes are skipped, so that they do not pile up while the L2 cache is
+    /// stalled.
+    /// </summary>
     private const int MaxBackgroundWrites = 4096;
 
-    /// <summary>A server of the first releases removes a key from the L2 cache before it sends the invalidation, at most this much earlier.</summary>
+    /// <summary>
+    /// The maximum time between a legacy server (see <see cref="LegacyPeers"/>) removing a key from the L2 cache and sending the
+    /// invalidation.
+    /// </summary>
     private static readonly TimeSpan MaxLegacyDelay = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(1);
@@ -28,7 +37,8 @@ internal sealed partial class MosaikHybridCache
                 return null;
             }
 
-            // The generations come first, so that a tag removal whose mark is not yet written invalidates this copy afterwards.
+            // Acquire the tags' generations before reading their marks. A concurrent tag removal that has not written its mark yet then
+            // still invalidates this copy through the generation.
             var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.TagId);
             load.Dependencies = [.. load.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
             var valid = await Task.WhenAll(entry.Tags.Append(Generations.Wildcard).Select(async tag =>
@@ -44,8 +54,8 @@ internal sealed partial class MosaikHybridCache
     }
 
     /// <summary>
-    /// Starts to write the tag removal marks that the L2 cache lacks. An entry must get its creation time after the outer task has
-    /// completed.
+    /// Starts to write the tag marks that are missing from the L2 cache. The caller must await the outer task before choosing an entry's
+    /// creation time, so that the entry is newer than the marks. The inner task completes when the writes have finished.
     /// </summary>
     private async Task<Task> StartRestoringMarksAsync(SecondLevel level, Request request, Dependency[] generations)
     {
@@ -76,15 +86,15 @@ internal sealed partial class MosaikHybridCache
     }
 
     /// <summary>
-    /// Writes an entry, or removes the key if the entry is null. If the key has changed meanwhile, this may have overwritten a later write,
-    /// so the method then writes the value of the current generation, or removes the key if there is none. Tag removals need no such
-    /// repair, because their marks also apply to a late write.
+    /// Writes an entry, or removes the key if the entry is null. If the key's generation has changed meanwhile, the write may have
+    /// overwritten a newer value. The method then writes the current generation's value, or removes the key if that generation has no
+    /// value. Tag removals need no such repair, because a mark also invalidates an older entry that is written late.
     /// </summary>
     private async Task WriteSecondLevelAsync(SecondLevel level, string key, StoredEntry? entry, Dependency generation, bool isReplacement)
     {
         for (var attempt = 1; ; attempt++)
         {
-            // The check also follows a failure, since the write may have been applied.
+            // Check the generation even if the write fails, because the L2 cache may still have applied it.
             await LogFailureAsync(level.WriteAsync(key, entry?.Value?.Length > _options.MaximumPayloadBytes ? null : entry, Now)).ConfigureAwait(false);
             if (entry is not null && _memory.TryGetValue(LocalKey(key), out var found) && found is LocalEntry local)
                 local.WrittenAt = _time.GetTimestamp();
@@ -98,7 +108,8 @@ internal sealed partial class MosaikHybridCache
                 await LogFailureAsync(FindCurrentAsync()).ConfigureAwait(false);
         }
 
-        // Unlike a factory's value, a replacement overwrites an entry that other servers may have read.
+        // A replacement overwrites an entry that other servers may have read, so invalidate their copies. This is unnecessary for a value
+        // that a factory computed after a miss.
         if (isReplacement)
             await PublishAsync(_generations.InvalidateAsync(Generations.L2CopyId(generation.Id)), InvalidationKind.Replaced, key).ConfigureAwait(false);
 
@@ -106,8 +117,8 @@ internal sealed partial class MosaikHybridCache
     }
 
     /// <summary>
-    /// Restores the latest value from <see cref="SharedValues"/> after a writer has removed the key because it could not keep up with
-    /// concurrent sets.
+    /// Writes the latest value from <see cref="SharedValues"/> to the L2 cache after a delay. Called when a writer has used up its attempts
+    /// because of concurrent sets, and has removed the key instead.
     /// </summary>
     private async Task RepairLaterAsync(SecondLevel level, string key)
     {

@@ -7,10 +7,16 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <content>Setting a value on all servers.</content>
 internal sealed partial class MosaikHybridCache
 {
-    /// <summary>The last set of each key that has not taken effect on this server yet. Later calls for that key wait for it.</summary>
+    /// <summary>
+    /// For each key, the most recent <c>SetAsync</c> call that has not taken effect on this server yet. Later operations on the key wait
+    /// for that call.
+    /// </summary>
     private readonly ConcurrentDictionary<string, Completion> _pendingSets = new(StringComparer.Ordinal);
 
-    /// <summary>As in .NET's implementation, a cancelled call still replaces the old value, and neither that nor a failing serializer throws.</summary>
+    /// <summary>
+    /// Sets a value. As in .NET's HybridCache, a cancelled call still replaces the old value, and the method does not throw on cancellation
+    /// or on a serialization failure.
+    /// </summary>
     public override async ValueTask SetAsync<T>(
         string key, T value, HybridCacheEntryOptions? options = null, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
     {
@@ -76,7 +82,7 @@ internal sealed partial class MosaikHybridCache
 
     private ValueTask WaitForPendingSetAsync(string key) => _pendingSets.TryGetValue(key, out var pending) ? pending.WaitAsync(CancellationToken.None) : default;
 
-    /// <summary>Changes the generation of a key on all servers, and then frees the value of the previous one.</summary>
+    /// <summary>Changes the generation of a key on all servers, and then removes the replicated value of the previous generation.</summary>
     private async Task ChangeKeyAsync(string key, InvalidationKind legacyKind, Func<Task> change)
     {
         var previous = _generations.Find(Generations.KeyId(key));
@@ -84,7 +90,10 @@ internal sealed partial class MosaikHybridCache
         _ = SendAsync(_values.RemoveAsync(previous));
     }
 
-    /// <summary>Without an L2 cache, .NET's implementation never deserializes an immutable value, so its fields may be invisible to the serializer.</summary>
+    /// <summary>
+    /// Checks that an immutable value equals its deserialized copy. Without an L2 cache, .NET's HybridCache never deserializes immutable
+    /// values, so an application may cache types whose fields the serializer ignores.
+    /// </summary>
     private bool SurvivesSerialization<T>(T value, byte[]? bytes)
     {
         const string Reason = "its immutable value does not equal its deserialized copy. The entry is only in this server's memory";

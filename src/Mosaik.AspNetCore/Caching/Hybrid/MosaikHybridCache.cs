@@ -20,12 +20,13 @@ using static Microsoft.Extensions.Caching.Hybrid.HybridCacheEntryFlags;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>
-/// A <see cref="HybridCache"/> whose invalidations apply to all servers. Values stay in each server's <see cref="IMemoryCache"/> and in the
-/// optional L2 cache, and are valid only while the <see cref="Generations"/> of their key and tags are current.
+/// A <see cref="HybridCache"/> whose invalidations apply to all servers. Values are stored in each server's <see cref="IMemoryCache"/> and
+/// in the optional L2 cache. Every key and tag has a generation, a version number that all servers share (see <see cref="Generations"/>). A
+/// value is valid only while the generations of its key and tags are unchanged.
 /// </summary>
 /// <remarks>
-/// Every change first invalidates a generation, so it takes effect without waiting for the L2 cache. After the L2 cache has been changed, it
-/// invalidates the values that were read from there in the meantime.
+/// Every update or removal first invalidates a generation, so that it takes effect without waiting for the L2 cache. It then updates the L2
+/// cache, and finally invalidates any old values that servers read from the L2 cache in the meantime.
 /// </remarks>
 internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable, IDisposable
 {
@@ -62,10 +63,12 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
             node.Collections.Cache<ulong, ulong>($"hybrid-cache/{name}", new CacheOptions { Format = DatumFormat.Postcard }),
             CacheText.Digest(FormattableString.Invariant($"{node.Local.Id} {TimeProvider.System.GetUtcNow().UtcTicks}")));
 
-        // An L2 cache can be changed by processes that this node never meets.
+        // With an L2 cache, entries left by a previous service provider cannot be reused, because processes unknown to this node can change
+        // the L2 cache.
         _handover = isKeyed ? null : new MemoryHandover(_memory, _generations, () => _secondLevel is null && node.Discovery.Driver.Contacts.IsStandalone);
 
-        // An unauthorized node could read and forge values that the application expects only in its own memory and in its L2 cache.
+        // Replicate values only on a private network. Otherwise an unauthorized node could read and forge values that the application
+        // assumes are confined to its memory and its L2 cache.
         var isPrivate = services.GetKeyedService<NodeStarter>(MosaikBuilder.RootSection)?.Options is { } own
             ? !NodeStarter.AcceptsUnknownPeers(own)
             : node.Local.AuthenticatedTransport is KeyedTransport;
@@ -107,8 +110,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         await WaitForPendingSetAsync(key).ConfigureAwait(false);
         _memory.Remove(LocalKey(key));
 
-        // Invalidate first: a server that writes to the L2 cache after the L2 removal has then received the invalidation, and undoes its
-        // write.
+        // Invalidate before removing the key from the L2 cache. If another server writes an old value to the L2 cache after the removal,
+        // that server has already received the invalidation and undoes its write.
         await ChangeKeyAsync(key, level is null ? InvalidationKind.Key : InvalidationKind.Replaced, () => _generations.InvalidateAsync(Generations.KeyId(key))).ConfigureAwait(false);
         if (level is not null)
             await RemoveSecondLevelAsync(level, key, InvalidationKind.Key).WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -121,13 +124,14 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         var (id, level) = (Generations.TagId(tag), SecondLevel.AcceptsTag(tag) ? _secondLevel : null);
         var recording = level is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, NextTime());
 
-        // The same order as for a key, so that a server that overwrites the mark notices it.
+        // Invalidate before writing the tag's removal time to the L2 cache, so that a server that concurrently overwrites this time detects
+        // the conflict.
         await PublishAsync(Task.WhenAll(recording, _generations.InvalidateAsync(id)), InvalidationKind.Tag, tag).ConfigureAwait(false);
         if (level is not null)
             await MarkRemovedAsync(level, tag).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Invalidates all keys concurrently, where the base class would wait for one acknowledgement after the other.</summary>
+    /// <summary>Invalidates all keys or tags concurrently. The base class would wait for each acknowledgement in turn.</summary>
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
         RemoveAllAsync(keys, key => RemoveAsync(key, cancellationToken));
 
@@ -168,7 +172,8 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         return new Request(key, Generations.KeyId(key), all, settings, isEncodable, isEncodable ? _secondLevel : null);
     }
 
-    // Caches have separate generations, so their entries for one key would keep evicting each other.
+    // Keyed caches share the memory cache but have separate generations. Qualify the key with the cache instance, or their entries for the
+    // same key would keep overwriting each other.
     private object LocalKey(string key)
     {
         if (IsKeyed)
@@ -186,7 +191,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
     {
         entry.Epoch = _handover?.Epoch ?? 0;
 
-        // The lock keeps an entry that is invalidated after the check from displacing its successor.
+        // Check and store under the lock. Otherwise an entry that is invalidated just after the check could overwrite a newer entry.
         lock (_lock)
         {
             if (request.Settings.Allows(DisableLocalCacheWrite) && lifetime > TimeSpan.Zero && _generations.AreCurrent(entry.Dependencies))
@@ -210,7 +215,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         : new Payload<T>(_serializers.Get<T>().Deserialize(new ReadOnlySequence<byte>(bytes)), bytes, _serializers.Get<T>());
 
     /// <summary>
-    /// Returns a strictly increasing time, which orders this server's entries and marks even if its clock is coarse or stopped.
+    /// Returns a strictly increasing timestamp, which orders this server's entries and tag removals even if the clock is coarse or stopped.
     /// </summary>
     private long NextTime()
     {
@@ -220,7 +225,10 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
     private Task PublishAsync(Task change, InvalidationKind legacyKind, string name) => SendAsync(Task.WhenAll(change, _legacyPeers.SendAsync(legacyKind, name)));
 
-    /// <summary>Awaits a send, and only logs if the node has stopped: a request that outlives the node must still reach the L2 cache.</summary>
+    /// <summary>
+    /// Awaits a send. If the node has stopped, logs a warning instead of throwing, so that a request that outlives the node still updates
+    /// the L2 cache.
+    /// </summary>
     private async Task SendAsync(Task sending)
     {
         try
@@ -262,7 +270,10 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
         public SecondLevel? WritableL2 => Settings.Allows(DisableDistributedCacheWrite) ? L2 : null;
 
-        /// <summary>The <see cref="SharedValues"/> count as part of the L2 cache if there is one, and otherwise as part of the local cache.</summary>
+        /// <summary>
+        /// Whether the call may read <see cref="SharedValues"/>. The flag for L2 reads decides this if there is an L2 cache, and the flag
+        /// for local reads otherwise.
+        /// </summary>
         public bool ReadsShared => Settings.Allows(L2 is null ? DisableLocalCacheRead : DisableDistributedCacheRead);
 
         public bool IsShareable => IsEncodable && Settings.Allows(DisableDistributedCacheWrite) && (L2 is not null || Settings.Allows(DisableLocalCacheWrite));

@@ -8,7 +8,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-/// <summary>A value for many callers. Each caller gets its own copy, unless the type is immutable.</summary>
+/// <summary>A cached value that is returned to multiple callers. Each caller gets its own copy, unless the type is immutable.</summary>
 internal sealed class Payload<T>
 {
     public static readonly bool IsImmutable = typeof(T) == typeof(string) || !RuntimeHelpers.IsReferenceOrContainsReferences<T>()
@@ -32,10 +32,12 @@ internal sealed class Payload<T>
             (_bytes, _serializer) = (bytes, serializer);
     }
 
-    public T Read() => _serializer is null ? _shared : _serializer.Deserialize(new ReadOnlySequence<byte>(_bytes!)); // both are set
+    public T Read() => _serializer is null ? _shared : _serializer.Deserialize(new ReadOnlySequence<byte>(_bytes!)); // _bytes is set whenever _serializer is
 }
 
-/// <summary>Finds the serializer of a type as <c>AddSerializer</c> and <c>AddSerializerFactory</c> promise: the last registration wins.</summary>
+/// <summary>
+/// Finds the serializer for a type. The last registration wins, as documented for <c>AddSerializer</c> and <c>AddSerializerFactory</c>.
+/// </summary>
 internal sealed class Serializers(IServiceProvider services)
 {
     private readonly IHybridCacheSerializerFactory[] _factories = [.. services.GetServices<IHybridCacheSerializerFactory>().Reverse()];

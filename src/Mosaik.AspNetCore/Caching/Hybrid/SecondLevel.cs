@@ -3,11 +3,15 @@ using Microsoft.Extensions.Caching.Distributed;
 
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
-/// <summary>The entries and tag removals in the L2 cache, which may outlive all servers (docs/protocol/cache.md#hybridcache).</summary>
+/// <summary>
+/// Reads and writes entries and tag removals in the L2 (distributed) cache, which may outlive all servers
+/// (docs/protocol/cache.md#hybridcache).
+/// </summary>
 /// <remarks>
-/// Entries use the keys of .NET's own implementation, and tag removals also use its format. Removals therefore reach the entries of either
-/// implementation, although each treats the other's entries as misses. A tag's mark is a record of its last removal time. An entry is valid
-/// only if each of its tags has a mark that is older than the entry, so the eviction of a mark causes misses.
+/// A tag's mark is a record of the time at which the tag was last removed. An entry is valid only if each of its tags has a mark that is
+/// older than the entry, so evicting a mark causes misses. This class uses the same entry keys and the same mark format as .NET's
+/// HybridCache, so a removal by either implementation applies to both. The entry formats differ, so each implementation treats the other's
+/// entries as misses.
 /// </remarks>
 internal sealed class SecondLevel(IDistributedCache cache)
 {
@@ -19,12 +23,15 @@ internal sealed class SecondLevel(IDistributedCache cache)
     private static readonly TimeSpan MinMarkIdleTime = TimeSpan.FromDays(1);
     private static readonly DistributedCacheEntryOptions MarkOptions = new() { AbsoluteExpirationRelativeToNow = TimeSpan.FromDays(1000) };
 
-    /// <summary>A key that looks like a tag's mark could overwrite that mark, and a malformed key could collide with another key.</summary>
+    /// <summary>
+    /// Whether a key can be stored in the L2 cache. A key with the mark prefix could overwrite a mark, and a key with invalid UTF-16 could
+    /// collide with another key.
+    /// </summary>
     public static bool AcceptsKey(string key) => CacheText.IsWellFormed(key) && !key.StartsWith(MarkPrefix, StringComparison.Ordinal);
 
     public static bool AcceptsTag(string tag) => tag.Length <= MaxTagLength && CacheText.IsWellFormed(tag);
 
-    /// <summary>Returns the entry of a key, or null if there is none in this format.</summary>
+    /// <summary>Returns the entry of a key, or null if the entry is missing or has another format.</summary>
     public async Task<StoredEntry?> ReadAsync(string key, CancellationToken cancellationToken)
     {
         using var reader = new BinaryReader(new MemoryStream(await cache.GetAsync(key, cancellationToken).ConfigureAwait(false) ?? []));
@@ -38,7 +45,7 @@ internal sealed class SecondLevel(IDistributedCache cache)
 
     public Task RemoveAsync(string key, CancellationToken cancellationToken) => cache.RemoveAsync(key, cancellationToken);
 
-    /// <summary>Returns the time up to which the entries of a tag are invalid, or null if that is unknown.</summary>
+    /// <summary>Reads a tag's mark. Entries created at or before the returned time are invalid. Returns null if the mark is missing.</summary>
     public async Task<long?> ReadMarkAsync(string tag, CancellationToken cancellationToken) =>
         await cache.GetAsync(MarkPrefix + tag, cancellationToken).ConfigureAwait(false) is { Length: sizeof(long) } mark
             ? BinaryPrimitives.ReadInt64LittleEndian(mark)
@@ -47,7 +54,10 @@ internal sealed class SecondLevel(IDistributedCache cache)
     /// <summary>Records the time at which a tag was removed.</summary>
     public Task RemoveTagAsync(string tag, long now) => WriteMarkAsync(tag, now, MarkOptions);
 
-    /// <summary>Writes a missing mark. It expires when its tag is no longer used, because an application may have a tag for each entity.</summary>
+    /// <summary>
+    /// Writes a missing mark. The mark has a sliding expiration, so that unused marks do not accumulate in an application that has one tag
+    /// per entity.
+    /// </summary>
     public Task RestoreMarkAsync(string tag, long time, TimeSpan entryLifetime) => WriteMarkAsync(
         tag, time, tag == Generations.Wildcard ? MarkOptions : new() { SlidingExpiration = entryLifetime > MinMarkIdleTime ? entryLifetime : MinMarkIdleTime });
 

@@ -13,8 +13,9 @@ internal sealed record SharedValue(ulong Type, Dependency[] Tags, StoredEntry En
 }
 
 /// <summary>
-/// Replicates the values of <c>SetAsync</c> to all servers, indexed by the generation of their key. A value is unreachable once that
-/// generation is replaced, so servers that do not open this cache still invalidate it, and its loss causes only a miss.
+/// Replicates the values passed to <c>SetAsync</c> to all servers. Each value is stored under its key's generation (version number), so it
+/// becomes unreachable when the generation is replaced. As a result, even a server that does not open this cache can invalidate a value,
+/// and losing a value causes only a miss.
 /// </summary>
 /// <param name="cache">The shared cache, or null if no value may be exchanged.</param>
 internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposable
@@ -44,7 +45,10 @@ internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposab
             await cache.SetAsync(generation.Generation, bytes, lifetime, null, CancellationToken.None).ConfigureAwait(false);
     }
 
-    /// <summary>Asks the other servers if necessary, because a generation can arrive before its value.</summary>
+    /// <summary>
+    /// Returns the value of a generation, or null. Queries the other servers if necessary, because a generation can arrive before its
+    /// value.
+    /// </summary>
     public async Task<SharedValue?> FindAsync(Dependency generation, string key)
     {
         try

@@ -4,22 +4,25 @@ using System.Text;
 namespace Mosaik.AspNetCore.Caching.Hybrid;
 
 /// <summary>An entry of the L2 cache (docs/protocol/cache.md#hybridcache).</summary>
-/// <param name="CreatedAt">The UTC ticks at which its value factory started.</param>
-/// <param name="ExpiresAt">The UTC ticks at which it expires.</param>
-/// <param name="Tags">Its tags.</param>
+/// <param name="CreatedAt">The time at which the value factory started, in UTC ticks.</param>
+/// <param name="ExpiresAt">The expiration time, in UTC ticks.</param>
+/// <param name="Tags">The entry's tags.</param>
 /// <param name="Value">The serialized value, or null for a null value.</param>
 internal sealed record StoredEntry(long CreatedAt, long ExpiresAt, string[] Tags, byte[]? Value)
 {
     private const uint Magic = 0x0143484D; // "MHC", version 1
 
-    /// <summary>Reads the rest of a stream. Returns null if it has another format or key, and throws if it is corrupted.</summary>
+    /// <summary>
+    /// Reads an entry from the rest of a stream. Returns null if the data has another format or belongs to another key, and throws if the
+    /// data is corrupted.
+    /// </summary>
     public static StoredEntry? Read(BinaryReader reader, string key)
     {
         if (!BinaryPrimitives.TryReadUInt32LittleEndian(reader.ReadBytes(sizeof(uint)), out var magic) || magic != Magic)
             return null;
         var (createdAt, expiresAt, tags) = (reader.ReadInt64(), reader.ReadInt64(), new List<string>());
         if (reader.ReadString() != key)
-            return null; // the store ignores case, or truncates keys
+            return null; // possible if the store ignores case or truncates keys
         for (var left = reader.Read7BitEncodedInt(); left > 0; left--)
             tags.Add(reader.ReadString());
         var length = reader.ReadInt32();

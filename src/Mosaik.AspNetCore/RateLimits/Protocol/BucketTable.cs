@@ -11,7 +11,9 @@ namespace Mosaik.AspNetCore.RateLimits.Protocol;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct BucketKey(ulong High, ulong Low);
 
-/// <summary>The command: a request for permits. It carries its rule, so that servers need no common list of limits.</summary>
+/// <summary>
+/// The state machine's command: a request for permits. It includes the limit's definition, so that servers need no shared list of limits.
+/// </summary>
 [GenerateShape]
 [StructLayout(LayoutKind.Auto)]
 internal readonly partial record struct Take(BucketKey Key, Limit Limit, int Permits);
@@ -21,7 +23,7 @@ internal readonly partial record struct Take(BucketKey Key, Limit Limit, int Per
 internal sealed partial record SavedBuckets(KeyValuePair<BucketKey, Bucket>[] Buckets);
 
 /// <summary>The state machine of all rate limits. It stores the buckets that are not full, and a query returns their count.</summary>
-/// <param name="capacity">The maximum number of buckets. Beyond it, the bucket that would refill first is evicted.</param>
+/// <param name="capacity">The maximum number of buckets. When the table is full, the bucket that would refill first is evicted.</param>
 [WireName("mosaik::rate_limits")]
 internal sealed class BucketTable(int capacity = BucketTable.Capacity)
     : IStateMachine<Take, Unit, int, Decision>, ISnapshotable, IFeatureLevels<Take>
@@ -32,8 +34,8 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
 
     private readonly Dictionary<BucketKey, Bucket> _buckets = [];
 
-    // Holds each bucket once, ordered by its End (refill time) when it was queued. End only grows, so the first up-to-date item refills
-    // earliest.
+    // Contains each bucket once, ordered by the refill time (End) that the bucket had when it was queued. A refill time can only increase,
+    // so outdated items are requeued when they reach the head. An up-to-date head item is the bucket that refills first.
     private readonly PriorityQueue<BucketKey, (long End, ulong High, ulong Low)> _refillTimes = new();
 
     public static DataType Type { get; } = new("rate-limits") { AgreesOnTime = true };
@@ -46,7 +48,7 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
 
     public IStateSync StateSync { get; } = new SnapshotSync(typeof(BucketTable)) { RetainedCommands = 20_000 };
 
-    /// <summary>Returns the options of the group. Limits favor availability and speed, whatever the node's defaults are.</summary>
+    /// <summary>Returns the group options. Rate limits favor availability and speed, regardless of the node's defaults.</summary>
     public static GroupOptions OptionsOf(GroupOptions settings, Func<GroupOptions, GroupOptions>? configure)
     {
         var options = settings with { Safety = Safety.Available, IsStored = settings.IsStored ?? false };
@@ -57,7 +59,7 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
     {
         var now = context.Time.UtcTicks;
         if (!command.Limit.Admits(command.Permits))
-            return new Decision(default, now, Limit.MaxPeriod); // no server sends such a request
+            return new Decision(default, now, Limit.MaxPeriod); // invalid request; limiters validate before sending
         while (_refillTimes.TryPeek(out _, out var first) && first.End <= now)
             EvictFirstOrRequeue();
         var isKnown = _buckets.TryGetValue(command.Key, out var bucket);

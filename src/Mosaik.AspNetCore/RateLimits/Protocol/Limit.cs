@@ -15,7 +15,7 @@ internal enum LimitKind
     Window = 1,
 }
 
-/// <summary>The rule of a rate limit. Times are in ticks.</summary>
+/// <summary>The definition of a rate limit. Times are in ticks.</summary>
 /// <param name="Kind">How permits are replenished.</param>
 /// <param name="Permits">The maximum number of available permits.</param>
 /// <param name="Period">The replenishment period or window length.</param>
@@ -29,7 +29,7 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
     /// <summary>A time later than any date, to which a period can still be added without overflow.</summary>
     private const long Never = long.MaxValue / 2;
 
-    /// <summary>Whether the rule is valid and could ever grant this many permits.</summary>
+    /// <summary>Whether the limit is valid and could ever grant this many permits.</summary>
     public bool Admits(int permits) => Permits >= 1 && permits >= 0 && permits <= Permits && Period is >= 1 and <= MaxPeriod && Parts >= 1
         && (Kind == LimitKind.TokenBucket || (Parts <= MaxSegments && Parts <= Period));
 
@@ -94,7 +94,7 @@ internal readonly record struct Limit(LimitKind Kind, int Permits, long Period, 
         [.. (bucket.Earlier ?? []).Where(segment => segment.End > now), new Segment(bucket.End, bucket.Count)];
 }
 
-/// <summary>The immutable usage of one limit and key. The default value is a full bucket.</summary>
+/// <summary>An immutable record of the permits consumed for one limit and key. The default value is a full bucket.</summary>
 /// <param name="End">The time at which all permits are replenished.</param>
 /// <param name="Count">
 /// For a window, the permits that are replenished at End. For a token bucket, the amount by which End was rounded up.

@@ -27,7 +27,7 @@ internal sealed class AddressFinder(
 
     private static readonly TimeSpan QueryTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Below 30 s, after which NATs drop an unused mapping.</summary>
+    /// <summary>The query interval. It is below 30 s, because NATs drop a mapping that is unused for that long.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(25);
 
     private static readonly TimeSpan InitialDelay = TimeSpan.FromSeconds(1);
@@ -47,10 +47,11 @@ internal sealed class AddressFinder(
 
     /// <summary>Runs query rounds until cancelled.</summary>
     /// <param name="onResults">
-    /// Receives each round's results, relays first: the observed address, and the address of the queried peer (null for a relay).
+    /// Receives each round's results, relays first. Each result has this node's observed address and the address of the peer that observed
+    /// it (null for a relay).
     /// </param>
     /// <param name="stop">Stops the loop.</param>
-    public async Task RunAsync(Action<IReadOnlyList<(IPEndPoint Seen, IPAddress? Asked)>> onResults, CancellationToken stop)
+    public async Task RunAsync(Action<IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)>> onResults, CancellationToken stop)
     {
         var delay = InitialDelay;
         try
@@ -104,7 +105,7 @@ internal sealed class AddressFinder(
         }
         catch (Exception e) when (e is TransportException || (e is OperationCanceledException && !stop.IsCancellationRequested))
         {
-            return null; // the peer is an older release, a Rust node, or gone
+            return null; // the peer runs an older release or Rust mosaik, or is unreachable
         }
     }
 }

@@ -4,8 +4,8 @@ namespace Mosaik.Networking.Driver;
 
 /// <summary>A timer that wakes a loop at or before its next deadline.</summary>
 /// <remarks>
-/// The timer is never postponed, because one spurious wake-up is cheaper than rescheduling on every iteration. Only the loop may call
-/// <see cref="Set"/>.
+/// The timer is only ever moved earlier, because one spurious wake-up is cheaper than rescheduling on every iteration. Only the loop may
+/// call <see cref="Set"/>.
 /// </remarks>
 internal sealed class Alarm : IAsyncDisposable
 {

@@ -40,7 +40,8 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
                 if (!_held.TryGetValue(connection.RemoteId, out var peerConnections))
                     return false; // other peers hold all slots
 
-                // Remove the oldest connection before it has closed, so that the next new connection replaces a different one.
+                // Remove the oldest connection from the list without waiting for it to close, so that it is not chosen for replacement
+                // twice.
                 replaced = peerConnections[0];
                 peerConnections.RemoveAt(0);
                 peerConnections.Add(connection);

@@ -64,7 +64,7 @@ internal sealed class Deadline : IDisposable
     /// <summary>The caller's own token.</summary>
     public CancellationToken Caller { get; }
 
-    /// <summary>Whether the time is up and the caller has not cancelled: the caller's token takes precedence.</summary>
+    /// <summary>Whether the deadline has expired. False if the caller has also cancelled, because cancellation takes precedence.</summary>
     public bool IsExpired => Volatile.Read(ref _expired) != 0 && !Caller.IsCancellationRequested;
 
     /// <summary>The close code for a link whose deadline expires. Null means the protocol's timeout code.</summary>

@@ -5,13 +5,14 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Throttles connection attempts according to a <see cref="DialBudget"/>. Most attempts to an unresponsive peer wait, and resume as soon as
-/// one attempt succeeds or the peer connects to this node.
+/// Throttles connection attempts according to a <see cref="DialBudget"/>. Once an unresponsive peer's budget is used up, further attempts
+/// wait. They resume early if an attempt succeeds or the peer connects to this node.
 /// </summary>
 internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler scheduler)
 {
     /// <summary>
-    /// After this wait, a caller stops competing for the budget: the rest of its 10 s timeout may be too short for a response.
+    /// A caller that has waited this long stops competing for the budget, because the rest of its 10 s connect timeout may be too short to
+    /// get a response.
     /// </summary>
     private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(7);
 

@@ -4,12 +4,13 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Limits the total memory of one protocol's large inbound frames. To read more than <see cref="PermitThreshold"/> of a frame, the receiver needs
-/// a permit for the frame's full declared length. A peer may hold one permit, or as many as fit in the per-peer share.
+/// Limits the total memory used by one protocol's large inbound frames. To read more than <see cref="PermitThreshold"/> bytes of a frame,
+/// the receiver needs a permit for the frame's full declared length. A peer may always hold one permit, and may hold more if their total
+/// fits in the per-peer share.
 /// </summary>
 /// <remarks>
-/// Permits are granted in FIFO order, but a request that is blocked only by its own peer's permits does not block later requests. Waiting
-/// pauses the read, which applies backpressure to the peer.
+/// Permits are granted in FIFO order, except that a request is skipped while its peer has used up its share. Waiting for a permit pauses
+/// the read, which applies backpressure to the peer.
 /// </remarks>
 internal sealed class FrameBudget
 {
@@ -114,7 +115,7 @@ internal sealed class FrameBudget
         }
     }
 
-    /// <summary>The right to hold a large frame, until disposed.</summary>
+    /// <summary>A memory reservation for one large frame. Disposing it releases the reservation.</summary>
     internal sealed class Permit(Action release) : IDisposable
     {
         private Action? _release = release;

@@ -4,8 +4,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// A connect operation that starts additional attempts while the peer does not respond. A handshake retransmits its first message only
-/// after 1, 3 and 7 s (RFC 9002 §6.2), and the peer may start up in between.
+/// A connect operation that starts additional (hedged) attempts while the peer does not respond. A single handshake would be slow to reach
+/// a peer that is just starting, because it retransmits its first message only after 1, 3 and 7 s (RFC 9002 §6.2).
 /// </summary>
 /// <remarks>
 /// The first attempt runs to completion, because the path may be slow. Each additional attempt runs in parallel for <see cref="HedgeTimeout"/>

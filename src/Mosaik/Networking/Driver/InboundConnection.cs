@@ -27,7 +27,8 @@ internal sealed class InboundConnection
     public PeerId RemoteId => Connection.RemoteId;
 
     /// <summary>
-    /// Starts the deadline for the peer's stream and first message. It is measured from acceptance, so it includes any wait for a slot.
+    /// Starts the deadline by which the peer must open its stream and send its first message. The time is measured from when the connection
+    /// was accepted, so it includes any wait caused by connection limits.
     /// </summary>
     public Deadline StartDeadline(CancellationToken cancellationToken) =>
         StartDeadline(Protocol.FirstMessageDeadline, cancellationToken);

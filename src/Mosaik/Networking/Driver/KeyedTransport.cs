@@ -210,7 +210,8 @@ internal sealed partial class KeyedTransport(ITransport inner, NetworkKey key, L
     }
 
     /// <summary>
-    /// Clears the peer's key faults. Also matches by address, because a node restarted with the right key may have a new identity.
+    /// Clears the network key errors recorded for the peer. Errors are also matched by address, because a node that was restarted with the
+    /// correct key may have a new identity.
     /// </summary>
     private ITransportConnection OnAuthenticated(ITransportConnection connection)
     {

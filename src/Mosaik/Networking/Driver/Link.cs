@@ -9,11 +9,12 @@ namespace Mosaik.Networking.Driver;
 /// peer.
 /// </summary>
 /// <remarks>
-/// <para>The client opens the stream and must send first, because the server sees the stream only when data arrives. The side that receives
-/// the last message closes the link. A side that must close after sending uses <see cref="CloseAsync(CloseCode)"/>, which waits for the
-/// acknowledgement instead of finishing the stream: a FIN would be answered with code 103.</para> <para>Close codes: 102 for cancellation
-/// by the owner or an operation, and for an expired deadline (30408 in groups); 103 for a FIN or reset from the peer; 400 for an oversized
-/// or undecodable message or a second stream (30400 in the group handshake). The link does not interpret messages.</para>
+/// <para>The client opens the stream and must send first, because the server sees the stream only when data arrives. Normally, the side
+/// that receives the last message closes the link. A side that must close after sending calls <see cref="CloseAsync(CloseCode)"/>, which
+/// first waits for the data to be acknowledged. It must not finish the stream, because the peer treats a FIN as an error.</para> <para>The
+/// link closes itself with code 102 (Cancelled) if its owner's token or an operation is cancelled, or if a deadline expires (groups use
+/// 30408 for deadlines). It uses 103 (UnexpectedClose) if the peer sends a FIN or resets the stream. It uses 400 (ProtocolViolation) for an
+/// oversized or undecodable message or a second stream (the group handshake uses 30400). The link does not interpret messages.</para>
 /// </remarks>
 internal sealed class Link : IAsyncDisposable
 {

@@ -32,7 +32,7 @@ internal sealed class LinkContext
         _limiter = new LogLimiter(timeProvider);
         _sync = new FrameBudget(SyncBudget, scheduler);
         _streams = new FrameBudget(LargeBudget, scheduler);
-        _groups = new FrameBudget(LargeBudget, scheduler, perPeerShare: LargeBudget / 2); // a bond whose reads are paused would appear to have failed
+        _groups = new FrameBudget(LargeBudget, scheduler, perPeerShare: LargeBudget / 2); // pausing a group member's reads would make it appear to have failed
         _customProtocols = new FrameBudget(LargeBudget, scheduler);
     }
 

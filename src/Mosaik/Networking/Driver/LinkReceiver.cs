@@ -45,7 +45,7 @@ internal sealed class LinkReceiver : IDisposable
     /// <summary>The timestamp of the last read, including partial messages, on the node's clock. It is 0 before the first read.</summary>
     public long LastReadAt => Volatile.Read(ref _lastReadAt);
 
-    /// <summary>All bytes that have been read, including parts of messages.</summary>
+    /// <summary>The total number of bytes read, including partial messages.</summary>
     public long ReadBytes => Volatile.Read(ref _readBytes);
 
     /// <summary>The number of received bytes not yet consumed, including partial messages.</summary>
@@ -80,7 +80,9 @@ internal sealed class LinkReceiver : IDisposable
         }
     }
 
-    /// <summary>Returns a message that is already buffered. A violation detected here is thrown by the next ReceiveAsync.</summary>
+    /// <summary>
+    /// Returns the next message if it is already buffered. An oversized frame is not reported here, but by the next ReceiveAsync call.
+    /// </summary>
     public bool TryReceive(out ReadOnlyMemory<byte> payload)
     {
         Enter();
@@ -99,8 +101,8 @@ internal sealed class LinkReceiver : IDisposable
     }
 
     /// <summary>
-    /// Releases a large message's buffer and permit early, so that a caller that blocks after decoding does not delay the peer's other
-    /// large messages. The payload is invalid afterwards.
+    /// Releases a large message's buffer and <see cref="FrameBudget"/> permit before the next receive. Otherwise a caller that blocks after
+    /// decoding would delay the peer's other large messages. The payload is invalid afterwards.
     /// </summary>
     public void ReleasePayload()
     {
@@ -134,7 +136,8 @@ internal sealed class LinkReceiver : IDisposable
     {
         FlushMetrics();
 
-        // A pending read still uses the buffer. The read fails with the connection, and the buffer is then garbage collected.
+        // If a read is pending, it still uses the buffer, so the buffer must not return to the pool. The read fails when the connection
+        // closes, and the buffer is then garbage collected.
         if (Interlocked.Exchange(ref _busy, 1) != 0)
             return;
         ReleasePermit();
@@ -204,7 +207,7 @@ internal sealed class LinkReceiver : IDisposable
                 }
 
                 var read = await State.Stream.ReadAsync(memory, token).ConfigureAwait(false);
-                ContinuationChain.QueueNext(); // if reads keep completing synchronously, a waiter that the caller has woken needs another thread
+                ContinuationChain.QueueNext(); // hand off any continuation waiting for this thread: synchronous reads could starve it
                 if (read == 0)
                     throw AbortUnexpectedFin();
                 _frames.Advance(read);

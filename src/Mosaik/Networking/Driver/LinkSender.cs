@@ -21,7 +21,7 @@ internal sealed class LinkSender : IDisposable
 
     internal LinkState State { get; }
 
-    /// <summary>Larger payloads are refused before a byte is written.</summary>
+    /// <summary>The maximum payload length. Larger payloads are rejected before anything is written.</summary>
     public int MaxPayload { get; set; }
 
     /// <summary>Sends one message. An encoding failure is thrown synchronously and leaves the link open.</summary>
@@ -54,7 +54,8 @@ internal sealed class LinkSender : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        // A pending write still uses the buffer. The write fails with the connection, and the buffer is then garbage collected.
+        // If a write is pending, it still uses the buffer, so the buffer must not return to the pool. The write fails when the connection
+        // closes, and the buffer is then garbage collected.
         if (Interlocked.Exchange(ref _busy, 1) == 0)
             _writer.Dispose();
     }

@@ -164,7 +164,7 @@ internal sealed class LinkState
 
     private void OnOwnerCancelled()
     {
-        // Set before the close, so that the operations that fail because of it know why.
+        // Set the flag before closing, so that pending operations report their failure as a cancellation.
         Volatile.Write(ref _ownerCancelled, true);
         Abort(CloseCode.Cancelled);
     }

@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Tracks a node's open connections of all protocols by peer, so that path information is available without a new connection. Not
-/// thread-safe: the owner must lock.
+/// Tracks a node's open connections by peer, across all protocols, so that a peer's path and round-trip time can be looked up without
+/// connecting. Not thread-safe: the owner must lock.
 /// </summary>
 internal sealed class LiveConnections
 {

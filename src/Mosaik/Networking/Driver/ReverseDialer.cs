@@ -6,9 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver;
 
 /// <summary>
-/// Performs NAT hole punching for a peer that is connected to this node through a relay. Only the client can migrate a connection, but this
-/// node's NAT may drop packets from hosts that the node has not contacted. This node therefore connects back to the peer, which learns the
-/// source address and can then send to it.
+/// Performs NAT hole punching for a peer that has connected to this node through a relay. Only the peer, as the QUIC client, can migrate
+/// the connection to a direct path, but this node's NAT may drop packets from hosts that the node has not contacted. This node therefore
+/// connects back to the peer. That opens the NAT, and shows the peer which address to send to.
 /// </summary>
 internal sealed class ReverseDialer(ITransport transport, TimeProvider timeProvider, TaskScheduler scheduler)
 {

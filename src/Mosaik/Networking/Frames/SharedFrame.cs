@@ -69,7 +69,7 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
         return frame;
     }
 
-    /// <summary>Resets the frame to an empty message with one reference.</summary>
+    /// <summary>Resets the frame to an empty message with a reference count of one.</summary>
     public void Open()
     {
         _length = HeaderLength;

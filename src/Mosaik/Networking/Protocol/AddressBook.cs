@@ -10,19 +10,20 @@ namespace Mosaik.Networking.Protocol;
 /// published.
 /// </summary>
 /// <remarks>
-/// <para>The class performs no I/O: the caller passes the time and must lock. Addresses of the same peer and source are merged, and each
-/// expires separately. Hints (gossip, DHT, mDNS) are limited per peer and source. Peers known only from hints or past connections are also
-/// limited, and the least recently updated is evicted first.</para> <para>Catalog addresses are looked up on demand, because a copy would
-/// make up most of the book.</para> <para>Resolving returns current or recent paths first, then the rest by source. Expired addresses are
-/// never returned. They are removed when their peer is updated, or by a sweep, which runs on a change once 30 s or <see cref="SweepEvery"/>
-/// changes have passed.</para>
+/// <para>The class performs no I/O: the caller passes the current time and must hold a lock. Addresses of the same peer and source are
+/// merged, and each address expires separately. Addresses from gossip, the DHT and mDNS are called hints, and their number is limited per
+/// peer and source. The number of peers known only from hints or past connections is also limited; the least recently updated peer is
+/// evicted first.</para> <para>Addresses in the peer catalog are looked up on demand, because copies of them would take up most of the
+/// book's memory.</para> <para><see cref="Resolve"/> returns current or recent paths first, and then the other addresses ordered by source.
+/// Expired addresses are never returned. They are removed when their peer is updated, or by a sweep of all peers. An update triggers a
+/// sweep if 30 s or <see cref="SweepEvery"/> updates have passed since the last sweep.</para>
 /// </remarks>
 internal sealed class AddressBook
 {
     /// <summary>The limit on UDP addresses per peer and hint source. One relay is kept in addition.</summary>
     internal const int MaxHintAddresses = 16;
 
-    /// <summary>The limit on UDP addresses per peer for each other source. More would never be tried.</summary>
+    /// <summary>The limit on UDP addresses per peer for each source that is not a hint. More addresses would never be tried.</summary>
     internal const int MaxAddresses = 32;
 
     /// <summary>The maximum number of addresses tried per peer.</summary>
@@ -86,7 +87,8 @@ internal sealed class AddressBook
     }
 
     /// <summary>
-    /// Keeps the addresses of a peer entry that is not, or no longer, in the catalog for five minutes, because they may still work.
+    /// Keeps a signed peer entry's addresses for five minutes, because they may still work. Used for entries that were removed from the
+    /// catalog or never added to it.
     /// </summary>
     public void RetainSigned(PeerId peer, IEnumerable<TransportAddress> addresses, TimeSpan now) =>
         Merge(peer, (int)AddressSource.Signed, addresses, now + RetainedEntryLifetime, now);
@@ -135,7 +137,8 @@ internal sealed class AddressBook
     }
 
     /// <summary>
-    /// An inbound relayed path expires early, because a peer disconnects from a relay other than its home relay after a minute.
+    /// Returns how long a connection's path is remembered. An inbound relayed path expires sooner, because a peer stays connected only to
+    /// its home relay, and disconnects from other relays after a minute.
     /// </summary>
     private static TimeSpan LifetimeOf(TransportAddress address, bool isDialler) =>
         address is TransportAddress.Relay && !isDialler ? RelayedPathLifetime : PathLifetime;

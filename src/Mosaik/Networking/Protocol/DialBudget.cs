@@ -8,9 +8,9 @@ namespace Mosaik.Networking.Protocol;
 /// attempts and then one every 4 s, so at most 30 per minute.
 /// </summary>
 /// <remarks>
-/// The class performs no I/O: the caller passes the time and must lock. A successful attempt resets the peer's limit. So does an inbound
-/// connection from the peer, but at most once a minute. An announcement does not, because a peer could otherwise announce a victim's
-/// address and cause unlimited attempts to it.
+/// The class performs no I/O: the caller passes the current time and must hold a lock. A peer's limit is reset by a successful attempt and,
+/// at most once a minute, by an inbound connection from the peer. Announcing a new address does not reset the limit, because a peer could
+/// otherwise announce a victim's address and make this node flood the victim.
 /// </remarks>
 internal sealed class DialBudget
 {
@@ -50,7 +50,10 @@ internal sealed class DialBudget
         return _tokens >= 0 ? TimeSpan.Zero : TimeSpan.FromSeconds(-_tokens / Rate);
     }
 
-    /// <summary>Tries to reserve an additional attempt in parallel with a pending one. Half of the burst is kept for other peers.</summary>
+    /// <summary>
+    /// Tries to reserve an additional attempt in parallel with a pending attempt. Additional attempts may use only half of the global
+    /// burst, so that the rest remains available for other peers.
+    /// </summary>
     public bool TryReserveAdditional(PeerId peer, TimeSpan now)
     {
         Refill(now);

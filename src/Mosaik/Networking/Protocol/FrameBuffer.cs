@@ -30,7 +30,9 @@ internal sealed class FrameBuffer : IDisposable
     /// <summary>Creates an empty buffer. No memory is rented until it is used.</summary>
     /// <param name="pool">The pool to rent from. Null means the shared pool.</param>
     /// <param name="initialCapacity">The size of the first buffer.</param>
-    /// <param name="maxRetainedCapacity">The size up to which an empty buffer is retained, and grows after a read fills it.</param>
+    /// <param name="maxRetainedCapacity">
+    /// The largest size that the buffer keeps while empty. Up to this size, the buffer also grows whenever a read fills it.
+    /// </param>
     public FrameBuffer(
         ArrayPool<byte>? pool = null, int initialCapacity = InitialCapacity, int maxRetainedCapacity = MaxRetainedCapacity)
     {

@@ -4,9 +4,10 @@ namespace Mosaik.Networking.Protocol;
 /// Selects a node's home relays: the nearest relay as primary, whose URL the node publishes, and a standby for immediate failover.
 /// </summary>
 /// <remarks>
-/// <para>The class performs no I/O: the owner reports probe results and connection changes, and must lock.</para> <para>The first relay to
-/// respond becomes the primary. Every change must propagate to peers, so selection uses hysteresis: a relay is replaced only after two
-/// consecutive failures, or if another relay's latency (the median of three probes) is below two thirds of its own.</para>
+/// <para>The class performs no I/O: the owner reports probe results and connection changes, and must hold a lock.</para> <para>The first
+/// relay to respond becomes the primary. Every change must propagate to peers, so selection uses hysteresis. The current relay is replaced
+/// only after two consecutive failures, or if another relay's latency is below two thirds of the current relay's latency. Latency is the
+/// median of the last three probes.</para>
 /// </remarks>
 internal sealed class HomeRelays
 {
@@ -70,8 +71,8 @@ internal sealed class HomeRelays
     }
 
     /// <summary>
-    /// Promotes the standby if only it is connected. If neither relay is connected, the published relay is kept until it reaches
-    /// <see cref="MaxFailures"/>, because it may only be restarting.
+    /// Updates the published relay. The standby is promoted if it is connected and the primary is not. If neither is connected, the
+    /// published relay is kept until it has failed <see cref="MaxFailures"/> probes, because it may only be restarting.
     /// </summary>
     private void Publish()
     {

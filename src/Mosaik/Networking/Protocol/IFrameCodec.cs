@@ -9,6 +9,6 @@ internal interface IFrameCodec<T>
     /// <summary>Appends the encoded value. Throws if the value cannot be encoded, in which case the partial output is discarded.</summary>
     void Encode(T value, IBufferWriter<byte> destination);
 
-    /// <summary>Reads a value. Bytes after it are ignored. Never throws for malformed input.</summary>
+    /// <summary>Decodes a value, ignoring trailing bytes. Never throws for malformed input.</summary>
     bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T value, out DecodeError error);
 }

@@ -35,7 +35,7 @@ internal sealed class MigrationSchedule
 
     /// <summary>Updates the candidates and the path's state, and restarts the schedule if either changed.</summary>
     /// <param name="now">The time.</param>
-    /// <param name="candidates">The addresses that would be better than the one in use, the best first.</param>
+    /// <param name="candidates">The addresses that are preferable to the current path, best first.</param>
     /// <param name="isSilent">Whether the current path is unresponsive.</param>
     public void Update(TimeSpan now, IReadOnlyList<IPEndPoint> candidates, bool isSilent)
     {

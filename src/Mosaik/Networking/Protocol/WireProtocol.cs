@@ -69,8 +69,8 @@ internal sealed class WireProtocol
         };
 
     /// <summary>
-    /// Groups. The payload limit applies to the handshake; an established bond sets its own. The connection limit covers all groups of a
-    /// peer together. The groups acceptor enforces the limit of two connections per peer and group.
+    /// Connections between group members (bonds). The payload limit applies only to the handshake. The connection limit covers all of a
+    /// peer's groups combined; the group acceptor separately enforces a limit of two connections per peer and group.
     /// </summary>
     public static WireProtocol Groups { get; } =
         new("groups", "/mosaik/groups/1")
@@ -95,14 +95,14 @@ internal sealed class WireProtocol
         {
             MaxInboundPayload = 256 * 1024,
             ConnectionsPerPeer = 4,
-            ConnectionsInTotal = 512, // while a network is monitored, all of a node's active peers query it too
+            ConnectionsInTotal = 512, // during monitoring, every active peer also queries this node
         };
 
     /// <summary>An operator's requests to recover or export groups. Rust nodes do not support it.</summary>
     public static WireProtocol Cluster { get; } =
         new("cluster", "/mosaik/cluster/1")
         {
-            MaxInboundPayload = 64 * MiB, // a reply may hold the largest item of a collection; the handler limits requests
+            MaxInboundPayload = 64 * MiB, // a response may hold the largest item of a collection; the handler has its own request limit
             ConnectionsPerPeer = 4,
             ConnectionsInTotal = 16,
             WhenFull = Overflow.Wait,
@@ -118,7 +118,10 @@ internal sealed class WireProtocol
             WhenFull = Overflow.ReplaceOldest,
         };
 
-    /// <summary>Reports a node's observed address in the close reason, without a link. Rust nodes do not support it.</summary>
+    /// <summary>
+    /// Address discovery: the server returns the client's observed address as the close reason, without opening a link. Rust nodes do not
+    /// support it.
+    /// </summary>
     public static WireProtocol Address { get; } =
         new("address", "/mosaik/address/1")
         {
@@ -140,7 +143,7 @@ internal sealed class WireProtocol
     /// <summary>All names under which the protocol is accepted, the primary one first.</summary>
     public ImmutableArray<string> AcceptedAlpn { get; }
 
-    /// <summary>Largest payload of the first message of either side.</summary>
+    /// <summary>The maximum payload length of the first message in each direction.</summary>
     public int MaxInboundPayload { get; private init; }
 
     /// <summary>How long the acceptor waits for the stream and the first message.</summary>
@@ -152,7 +155,7 @@ internal sealed class WireProtocol
     /// <summary>The limit on inbound connections from all peers.</summary>
     public int ConnectionsInTotal { get; private init; } = int.MaxValue;
 
-    /// <summary>What happens above <see cref="ConnectionsPerPeer"/> and <see cref="ConnectionsInTotal"/>.</summary>
+    /// <summary>The policy for connections that exceed <see cref="ConnectionsPerPeer"/> or <see cref="ConnectionsInTotal"/>.</summary>
     public Overflow WhenFull { get; private init; }
 
     /// <summary>The close code for an invalid frame or an undecodable message.</summary>

@@ -36,7 +36,10 @@ internal sealed class AddressRace
         _changed = new Signal(scheduler, timeProvider);
     }
 
-    /// <summary>Orders the attempts. Relays are interleaved with the direct addresses, because there may be many of those.</summary>
+    /// <summary>
+    /// Orders the attempts. Relays are interleaved with the direct addresses, so that a long list of direct addresses does not delay the
+    /// relays.
+    /// </summary>
     public static IReadOnlyList<IPEndPoint> Merge(IReadOnlyList<IPEndPoint> direct, IReadOnlyList<IPEndPoint> relays)
     {
         if (relays.Count == 0)
@@ -51,7 +54,7 @@ internal sealed class AddressRace
         return order;
     }
 
-    /// <exception cref="QuicException">Every address failed; the exception is that of the last one.</exception>
+    /// <exception cref="QuicException">All attempts failed. The last failure is rethrown.</exception>
     public async ValueTask<QuicConnection> RunAsync(IReadOnlyList<IPEndPoint> addresses, CancellationToken cancellationToken)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);

@@ -12,8 +12,8 @@ internal static class DialOrder
     /// <summary>Sorts the candidates, omitting address families that this node cannot reach.</summary>
     /// <param name="candidates">The peer's addresses in order of preference.</param>
     /// <param name="local">The node's own addresses with their prefix lengths.</param>
-    /// <param name="hasIpv4">Whether a socket reaches IPv4.</param>
-    /// <param name="hasIpv6">Whether a socket reaches IPv6.</param>
+    /// <param name="hasIpv4">Whether this node has a socket that can send to IPv4 addresses.</param>
+    /// <param name="hasIpv6">Whether this node has a socket that can send to IPv6 addresses.</param>
     public static IPEndPoint[] Sort(
         IEnumerable<IPEndPoint> candidates,
         IReadOnlyList<(IPAddress Address, int PrefixLength)> local,

@@ -36,7 +36,7 @@ public interface ITransportConnection
     /// <summary>How the connection was closed, or null while it is open.</summary>
     TransportCloseInfo? CloseInfo { get; }
 
-    /// <summary>Opens a stream. Waits while the peer's limit of open streams is reached.</summary>
+    /// <summary>Opens a stream. If the peer's stream limit is reached, waits until another stream is allowed.</summary>
     /// <param name="direction">Whether the stream is bidirectional or unidirectional.</param>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
     /// <returns>The stream. The peer sees the stream when its first bytes arrive.</returns>

@@ -9,9 +9,9 @@ namespace Mosaik.Networking.Transport;
 internal static class LocalInterfaces
 {
     /// <summary>
-    /// Returns the unicast addresses and prefix lengths of all active interfaces, those most likely to be reachable first. Bridges, which
-    /// lead to local containers and virtual machines, come last. Otherwise, each interface's first address is preferred, and then
-    /// interfaces with a gateway.
+    /// Returns the unicast addresses and prefix lengths of all active interfaces, ordered by how likely peers are to reach them. Bridge
+    /// interfaces come last, because they lead to local containers and virtual machines. The first address of each interface comes before
+    /// additional addresses, and ties go to interfaces that have a gateway.
     /// </summary>
     public static IReadOnlyList<(IPAddress Address, int PrefixLength)> Read()
     {

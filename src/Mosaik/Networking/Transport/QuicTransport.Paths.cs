@@ -30,7 +30,10 @@ public sealed partial class QuicTransport
     /// <summary>Returns the directly connected peers, which can report this node's observed address.</summary>
     internal Func<IReadOnlyList<(PeerId Peer, TransportAddress.Ip At)>> DirectPeers { get; set; } = static () => [];
 
-    /// <summary>The transport used to query <see cref="DirectPeers"/>: this instance, or the node's network key wrapper around it.</summary>
+    /// <summary>
+    /// The transport used to query <see cref="DirectPeers"/>. It is the wrapper that verifies the network key if the node has a key, and
+    /// otherwise this instance.
+    /// </summary>
     internal ITransport AuthenticatedTransport
     {
         get => field ?? this;
@@ -86,7 +89,7 @@ public sealed partial class QuicTransport
                 .. local.Where(e => !e.Address.IsIPv6LinkLocal && (isLoopbackOnly || !IPAddress.IsLoopback(e.Address)))
                     .OrderBy(static e => DialOrder.IsPrivate(e.Address)),
             ];
-            // Skip an unchanged list, which would make relayed connections probe again.
+            // Do not set an unchanged list again, because that would restart path probing on relayed connections.
             if (_advertised is null || !all.SequenceEqual(_advertised))
                 _endpoint.SetDirectAddresses(_advertised = all);
         }
@@ -137,7 +140,10 @@ public sealed partial class QuicTransport
         });
     }
 
-    /// <summary>Restarts the path search for one peer, or for all if null, because an unreachable address may have become reachable.</summary>
+    /// <summary>
+    /// Restarts the path search, because an unreachable address may have become reachable. A null <paramref name="peer"/> restarts the
+    /// search for all peers.
+    /// </summary>
     private void RestartMigrators(PeerId? peer)
     {
         PathMigrator[] migrators;

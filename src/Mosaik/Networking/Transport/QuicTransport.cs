@@ -198,7 +198,7 @@ public sealed partial class QuicTransport : ITransport
     private static QuicTransport Bind(TransportOptions options, IReadOnlyList<IPEndPoint> endPoints)
     {
         var relays = RelaysFor(options);
-        QuicTransport? transport = null; // datagrams that arrive before this is assigned cannot be responses
+        QuicTransport? transport = null; // no query has been sent before the assignment, so earlier datagrams can be dropped
         var quic = OptionsFor(options, endPoints, relays) with { ForeignDatagramReceived = (from, datagram) => transport?.OnForeignDatagram(from, datagram) };
         try
         {

@@ -76,7 +76,7 @@ internal sealed class Acceptor(
         return _stopped.WaitAsync();
     }
 
-    /// <summary>Cancels the handlers' token, once the node no longer waits for them.</summary>
+    /// <summary>Cancels the token passed to the handlers. Called when the node stops waiting for them to finish.</summary>
     public void CancelHandlers()
     {
         try
@@ -108,7 +108,7 @@ internal sealed class Acceptor(
         }
         catch (MosaikException)
         {
-            _gate.Refuse(connection, CloseCode.UnknownPeer, "it is not in the catalog and answers no ping");
+            _gate.Refuse(connection, CloseCode.UnknownPeer, "it is not in the catalog and did not respond to a ping");
         }
 
         return null;
@@ -116,7 +116,8 @@ internal sealed class Acceptor(
 
     private async ValueTask<OpenLink?> AcceptAsync(InboundConnection inbound, CancellationToken termination)
     {
-        // A link whose deadline expires closes without an explanation. Give it an infinite deadline, and close with a reason here instead.
+        // If the link's own deadline expired, the link would close without telling the peer why. Give the link an infinite deadline, and
+        // enforce the timeout here so that the close includes a reason.
         var connection = inbound.Connection;
         using var infinite = inbound.StartDeadline(TimeSpan.MaxValue, termination);
         using var firstMessage = inbound.StartDeadline(options.FirstMessageTimeout, _closing.Token);
@@ -124,7 +125,7 @@ internal sealed class Acceptor(
             _ =>
             {
                 if (firstMessage.IsExpired)
-                    _gate.Refuse(connection, CloseCode.Cancelled, "it has sent nothing; the end that dials sends the first message");
+                    _gate.Refuse(connection, CloseCode.Cancelled, "it has sent nothing; the client always sends the first message");
                 else
                     connection.Abort(CloseCode.GracefulShutdown, CloseCode.GracefulShutdown.Name);
             },
@@ -159,7 +160,10 @@ internal sealed class Acceptor(
         }
     }
 
-    /// <summary>Closes the link once the peer has this node's layouts, from which it derives the same explanation.</summary>
+    /// <summary>
+    /// Rejects a peer whose message types are incompatible. The close waits until the peer has received this node's layouts (schemas), so
+    /// that the peer can report the same conflict.
+    /// </summary>
     private ValueTask RefuseTypesAsync(Link link, string conflict)
     {
         if (subsystem.LogLimiter.TryPass(nameof(ProtocolsLog.TypesRefused), out var suppressed))
@@ -189,7 +193,7 @@ internal sealed class Acceptor(
         {
             if (subsystem.LogLimiter.TryPass(nameof(ProtocolsLog.HandlerFailed), out var suppressed))
                 ProtocolsLog.HandlerFailed(subsystem.Logger, e, protocol.Alpn, peer, suppressed);
-            await link.CloseAsync(CloseCode.Cancelled, "the handler has failed; the log of that node says why").ConfigureAwait(false);
+            await link.CloseAsync(CloseCode.Cancelled, "the handler has failed; see the server's log").ConfigureAwait(false);
         }
         finally
         {

@@ -7,7 +7,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Protocols.Driver;
 
-/// <summary>Authorizes the peer of a link, both before the link opens and whenever the result may have changed.</summary>
+/// <summary>
+/// Authorizes the peer of a link before the link opens, and again when the peer's entry or round-trip time changes or a ticket expires.
+/// </summary>
 /// <remarks>
 /// A peer that leaves the catalog is evaluated against its last known peer entry. Rules are user code, so no lock is held while they run.
 /// </remarks>
@@ -96,7 +98,7 @@ internal sealed class Gate(
         string? refusal;
         try
         {
-            refusal = rule?.Invoke(peer) == false ? "the rule for peers says no"
+            refusal = rule?.Invoke(peer) == false ? "the access rule rejected the peer"
                 : entry.ValidateTickets(_tickets, now, out validUntil) ? null
                 : entry.ExplainTickets(_tickets, now) ?? "a required ticket was invalid when it was checked";
         }

@@ -23,7 +23,10 @@ internal sealed class LinkLayouts
         (_sent, _received) = (sent, received);
     }
 
-    /// <summary>The ALPN that enables the exchange. No layouts are exchanged under the protocol's plain name.</summary>
+    /// <summary>
+    /// The ALPN name that enables the layout exchange. If a connection negotiates the protocol's own name instead, no layouts are
+    /// exchanged.
+    /// </summary>
     public string Alpn { get; }
 
     /// <summary>Creates the layouts of one side, or returns null if neither codec has a layout.</summary>
@@ -31,7 +34,9 @@ internal sealed class LinkLayouts
         sent is null && received is null ? null : new LinkLayouts(protocol, sent, received);
 
     /// <summary>Sends these layouts and compares them with the peer's. Both sides reach the same result.</summary>
-    /// <returns>A message that names the type, the member and the fix if either side would misread the other; otherwise null.</returns>
+    /// <returns>
+    /// Null if the layouts are compatible. Otherwise, a message that names the conflicting type and field, and suggests a fix.
+    /// </returns>
     /// <exception cref="Networking.LinkException">The link was closed, or the peer's frame is malformed.</exception>
     public async ValueTask<string?> ExchangeAsync(Link link, Deadline deadline)
     {

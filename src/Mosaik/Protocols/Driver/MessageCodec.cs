@@ -13,7 +13,7 @@ internal sealed class MessageCodec<T>(IDatumCodec<T>? codec) : IFrameCodec<T>
 {
     private readonly IDatumCodec<T> _codec = codec ?? DatumCodec.Default<T>();
 
-    /// <summary>The layout of the messages; null if the codec does not describe its bytes.</summary>
+    /// <summary>The layout (schema) of the messages, or null if the codec does not provide a layout.</summary>
     public Layout? Layout => (_codec as ILayoutSource)?.Layout;
 
     /// <inheritdoc/>

@@ -98,7 +98,10 @@ internal sealed class OpenLink : IAsyncDisposable
         }
     }
 
-    /// <summary>Returns whether a receive failed because of a graceful close that lost no data that this side still expected.</summary>
+    /// <summary>
+    /// Returns whether a receive failed only because the link was closed gracefully: either by this node, or by the peer with no partial
+    /// message outstanding.
+    /// </summary>
     public bool IsGracefulClose(LinkException error) => error.Kind is LinkErrorKind.Io or LinkErrorKind.AlreadyClosed
         && Connection.CloseInfo is { Kind: TransportCloseKind.Application } info
         && (info.IsRemote ? info.Code == CloseCode.Success && _link.Receiver.Buffered == 0 : _isClosing);

@@ -17,7 +17,10 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
     /// <summary>The QUIC error code for the TLS alert no_application_protocol (RFC 9001 §8.1).</summary>
     private const ulong NoApplicationProtocol = 0x178;
 
-    /// <summary>The peer answers after it has authorized this node, which may take a ping of up to 5 s.</summary>
+    /// <summary>
+    /// The timeout for exchanging message layouts (schemas). The peer responds only after authorizing this node, which may require a ping
+    /// of up to 5 s.
+    /// </summary>
     private static readonly TimeSpan ExchangeTimeout = TimeSpan.FromSeconds(15);
 
     private readonly Lock _lock = new();
@@ -39,7 +42,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
 
     public TaskScheduler Scheduler => node.Links.Scheduler;
 
-    /// <summary>Keeps messages that a peer can cause at will from flooding the log.</summary>
+    /// <summary>Rate-limits log messages that a peer can trigger, so that the peer cannot flood the log.</summary>
     public LogLimiter LogLimiter { get; } = new(node.Links.TimeProvider);
 
     /// <summary>Starts serving a protocol.</summary>
@@ -66,7 +69,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
             _acceptors.Remove(acceptor);
     }
 
-    /// <summary>Opens a link to a peer, if the gate authorizes it.</summary>
+    /// <summary>Opens a link to a peer, provided that the peer is authorized.</summary>
     public async ValueTask<OpenLink> DialAsync(
         WireProtocol protocol, LinkLayouts? layouts, EndpointAddress peer, Gate gate, TimeSpan drainTimeout, CancellationToken cancellationToken)
     {
@@ -147,7 +150,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         }
     }
 
-    /// <summary>Exchanges the layouts. If it throws, it has disposed the link.</summary>
+    /// <summary>Exchanges the message layouts and checks that they are compatible. Disposes the link before throwing.</summary>
     private async ValueTask CheckTypesAsync(Link link, WireProtocol protocol, LinkLayouts layouts, CancellationToken cancellationToken)
     {
         using var deadline = new Deadline(Time, ExchangeTimeout, "Comparing the message types", link.RemoteId, null, cancellationToken);
@@ -156,14 +159,15 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
             if (await layouts.ExchangeAsync(link, deadline).ConfigureAwait(false) is not { } conflict)
                 return;
 
-            // The peer logs the conflict too if it gets this node's layouts before the link is closed.
+            // Wait for the peer to close the link, so that it receives this node's layouts and can log the conflict too.
             await ((Task)link.Connection.WaitClosedAsync(deadline.Token).AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw new LinkException(
                 LinkPhase.Open, LinkErrorKind.Decode, link.RemoteId, $"{link.RemoteId:N} serves {protocol.Alpn} with incompatible message types. {conflict}");
         }
         catch (LinkException e) when (e.Kind == LinkErrorKind.Io && link.Connection.CloseInfo is { IsRemote: true, Kind: TransportCloseKind.Application })
         {
-            // The peer has rejected this node. The first call on the closed link reports that, as it does without an exchange.
+            // The peer has rejected this node. The first operation on the closed link reports the rejection, just as it would without a
+            // layout exchange.
         }
         catch
         {

@@ -6,11 +6,12 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>The channels of one producer or consumer, and the conditions that observe them.</summary>
+/// <summary>The channels (subscriptions) of one producer or consumer, and the conditions that observe them.</summary>
 /// <remarks>
-/// Registered conditions are notified in order of every addition, removal, state change and peer entry update, at a cost that is
-/// independent of the number of channels. A condition is weakly referenced unless it is being awaited. Condition predicates are the only
-/// user code that runs under the lock. Waits complete on the network's scheduler.
+/// Every addition, removal, state change and peer entry update is reported to the registered conditions, in order. Each condition keeps a
+/// tally (a running count of matching channels), so the cost does not depend on the number of channels. A condition is weakly referenced
+/// unless it is being awaited. Condition predicates are the only user code that runs under the lock. Waits complete on the network's
+/// scheduler.
 /// </remarks>
 internal sealed class ChannelSet
 {
@@ -195,8 +196,8 @@ internal sealed class ChannelSet
 
     private void Notify(Action<ChannelTally> count)
     {
-        // A predicate is user code and may start a wait, which registers a condition that already includes this change. Notify only the
-        // conditions registered so far.
+        // A predicate is user code and may start a wait, which registers a new condition. That condition's tally already reflects this
+        // change, so notify only the conditions that were registered before.
         var known = _conditions.Count;
         _notifying = true;
         if (_ownerTally is { } ownerTally)

@@ -7,9 +7,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver;
 
 /// <content>
-/// The loop that selects producers. It owns the table of candidates: the peers that list the stream. Discovery reports them incrementally,
-/// so the catalog is never scanned. A candidate is evaluated when it appears and whenever the result may have changed. Each eligible
-/// candidate has a subscription, which reconnects automatically.
+/// The loop that selects producers. It owns the table of candidates: the peers that advertise the stream. Discovery reports them
+/// incrementally, so the catalog is never scanned. The access rules are evaluated when a candidate appears and whenever their result may
+/// have changed. Each eligible candidate has a subscription, which reconnects automatically.
 /// </content>
 internal sealed partial class ConsumerDriver<T>
 {
@@ -86,7 +86,7 @@ internal sealed partial class ConsumerDriver<T>
                     while (producers.TryTake(out var delta))
                         Apply(delta!, rtts); // not null if TryTake succeeds
                     while (mismatched is not null && mismatched.TryTake(out var delta))
-                        ReportMismatch(delta!, Options.Mismatch!); // as above; the follower exists only if Mismatch is set
+                        ReportMismatch(delta!, Options.Mismatch!); // mismatched is non-null only if Mismatch is set
                     EvaluateDue(rtts);
                     if (producers.IsEnded)
                         break;
@@ -141,7 +141,7 @@ internal sealed partial class ConsumerDriver<T>
         switch (delta.Kind)
         {
             case StreamPeerDeltaKind.OwnEntryChanged:
-                // Producers may authorize by this node's tags and tickets, so retry those that refused.
+                // This node's tags or tickets may have changed, so producers that refused it may now accept it. Retry them.
                 foreach (var waiting in _candidates.Values)
                     waiting?.Trigger();
                 EvaluateOwnNode(rtts);
@@ -159,7 +159,7 @@ internal sealed partial class ConsumerDriver<T>
         }
     }
 
-    /// <summary>Reports a producer that uses a different format, once for as long as it lists the stream.</summary>
+    /// <summary>Reports a producer that uses a different format. Each producer is reported only once while it advertises the stream.</summary>
     private void ReportMismatch(StreamPeerDelta delta, FormatMismatch mismatch)
     {
         if (delta.Kind == StreamPeerDeltaKind.Removed)
@@ -194,8 +194,8 @@ internal sealed partial class ConsumerDriver<T>
     /// <summary>Evaluates a candidate's current peer entry and round-trip time, and starts, updates or stops its subscription.</summary>
     private void Evaluate(PeerId id, bool contentChanged, bool restarted, PeerFollower rtts)
     {
-        // A known peer that the catalog hides exceeds the round-trip time limit. An unknown peer is stale, and its removal will be
-        // reported.
+        // If Find returns a peer that Catalog.Get hides, the peer exceeds the round-trip time limit. If Find returns null, the peer's entry
+        // is stale, and discovery will report its removal.
         var peer = Context.Find(id);
         var isWithinRttLimit = id == Context.LocalId || Context.Discovery.Catalog.Get(id) is not null;
         var verdict = peer is null ? default : Rules.Evaluate(peer.Entry, peer.Rtt);
@@ -209,8 +209,9 @@ internal sealed partial class ConsumerDriver<T>
         var subscription = _candidates[id];
         if (peer is not null && isWithinRttLimit && verdict.IsAllowed)
         {
-            // An apparent restart usually means a new process, so the old connection is dead. But the same process also appears restarted
-            // after a clock jump. In that case the entry's content is unchanged and the connection answers a liveness check.
+            // After a restart of the producer, the old connection is dead and the subscription must be replaced. However, a clock jump also
+            // looks like a restart. If the peer entry's content is unchanged, keep the subscription and check whether its connection is
+            // alive.
             if (subscription is not null && (!restarted || (!contentChanged && !peer.Entry.IsRustPeer && subscription.TryCheckLiveness())))
             {
                 subscription.Update(peer.Entry, contentChanged);
@@ -231,12 +232,12 @@ internal sealed partial class ConsumerDriver<T>
 
     /// <summary>
     /// Stops a subscription in the background, so that a slow close does not delay updates for other producers. The next subscription to
-    /// the same producer waits for it.
+    /// the same producer waits until this subscription has stopped.
     /// </summary>
     /// <param name="subscription">The subscription, or null to do nothing.</param>
     /// <param name="gracePeriod">
-    /// How long a connected subscription keeps receiving. A producer that withdraws its stream still sends its accepted messages, and its
-    /// updated peer entry may arrive before they do.
+    /// How long a connected subscription keeps receiving. A producer that withdraws its stream still sends the messages that it has queued,
+    /// and the withdrawal may arrive before those messages.
     /// </param>
     private void StopSubscription(IncomingSubscription<T>? subscription, TimeSpan gracePeriod = default)
     {
@@ -245,6 +246,6 @@ internal sealed partial class ConsumerDriver<T>
         foreach (var (id, task) in _leaving)
             if (task.IsCompletedSuccessfully)
                 _leaving.Remove(id);
-        _leaving[subscription.ProducerId] = subscription.LeaveAsync(gracePeriod, _stop.Token); // completes after its predecessor
+        _leaving[subscription.ProducerId] = subscription.LeaveAsync(gracePeriod, _stop.Token); // also covers the task that it replaces
     }
 }

@@ -67,7 +67,10 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// <summary>The stream's name in logs and errors.</summary>
     public string Name { get; }
 
-    /// <summary>Returns the stream id to request from a producer: the alias if the producer lists only that.</summary>
+    /// <summary>
+    /// Returns the stream id to request from a producer. This is <see cref="StreamId"/>, unless the producer advertises only the stream's
+    /// alternative id (alias).
+    /// </summary>
     public StreamId StreamIdFor(PeerEntry producer) =>
         _alias is { } alias && !producer.Streams.Contains(StreamId) && producer.Streams.Contains(alias) ? alias : StreamId;
 
@@ -75,7 +78,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
 
     public IDatumCodec<T> Codec { get; }
 
-    /// <summary>Applies the filter locally for producers that do not. Null if the filter matches everything.</summary>
+    /// <summary>Filters messages locally if a producer does not support filtering. Null if the filter matches everything.</summary>
     public CriteriaMatcher<T>? Matcher { get; }
 
     /// <summary>The size limit of a message. A larger message is skipped, or closes the connection if SkipUndecodable is false.</summary>
@@ -87,7 +90,6 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// <summary>The channels to all producers.</summary>
     public ChannelSet Channels { get; }
 
-    /// <summary>The conditions to wait for.</summary>
     public StreamWhen When { get; }
 
     /// <summary>Metric labels, built once.</summary>
@@ -118,7 +120,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         }
     }
 
-    /// <summary>The backoff of a new subscription.</summary>
+    /// <summary>Creates the reconnection backoff for a new subscription.</summary>
     public IBackoff NewBackoff()
     {
         try
@@ -146,7 +148,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         return true;
     }
 
-    /// <summary>Takes as many messages as are queued and fit, and returns their number.</summary>
+    /// <summary>Dequeues as many available messages as fit into the buffer, and returns the count.</summary>
     public int TakeMany(Span<T> datums)
     {
         var buffer = default(InlineArray16<Delivery<T>>);

@@ -5,7 +5,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>Keeps the peer entries of a producer's consumers current for its channel conditions. Thread-safe.</summary>
+/// <summary>
+/// Propagates updates of the consumers' peer entries to a producer's channels, so that channel conditions evaluate current data.
+/// Thread-safe.
+/// </summary>
 /// <param name="context">The node's stream context.</param>
 /// <param name="channels">The producer's channels.</param>
 /// <param name="signal">Signaled when <see cref="ApplyUpdates"/> has updates to apply.</param>

@@ -8,11 +8,11 @@ namespace Mosaik.Streams.Driver;
 
 /// <summary>Authorizes the consumers of a producer, both when they subscribe and whenever the result may have changed.</summary>
 /// <remarks>
-/// <para>A subscribed peer is re-evaluated when its peer entry changes, when a ticket expires and, if a rule reads it, when its round-trip
-/// time changes. A peer that leaves the catalog is evaluated against its last known entry. Rules are user code, so they run without a lock,
-/// in the gate's loop or the new subscription's task, and never on the data path.</para> <para>For each subscription, call
-/// <see cref="Enter"/>. If it succeeds, register the subscription, check <see cref="IsRevoked"/>, and call <see cref="Leave"/> when the
-/// subscription closes.</para>
+/// <para>A subscribed peer is re-evaluated when its peer entry changes or a ticket expires. If a rule reads the round-trip time, a change
+/// of that time also triggers a re-evaluation. A peer that leaves the catalog is evaluated against its last known entry. Rules are user
+/// code, so they run without a lock, in this class's loop or the new subscription's task, and never on the data path.</para> <para>For each
+/// subscription, call <see cref="Enter"/>. If it succeeds, register the subscription, check <see cref="IsRevoked"/>, and call
+/// <see cref="Leave"/> when the subscription closes.</para>
 /// </remarks>
 internal sealed class ConsumerGate
 {

@@ -4,8 +4,8 @@ namespace Mosaik.Streams.Driver;
 
 /// <summary>The pending flushes of a subscription. Each waits until the messages queued before it have been written to the transport.</summary>
 /// <remarks>
-/// Flushes up to the same message share one entry. The backlog's length therefore bounds the entries, however many flushes are started and
-/// cancelled. Guarded by the producer's lock.
+/// Flushes that wait for the same message share one entry. There are therefore never more entries than queued messages, regardless of how
+/// many flushes are started and cancelled. Guarded by the producer's lock.
 /// </remarks>
 internal sealed class FlushWaiters(TaskScheduler scheduler)
 {
@@ -23,7 +23,7 @@ internal sealed class FlushWaiters(TaskScheduler scheduler)
         return _last.Written;
     }
 
-    /// <summary>Completes the flushes that are covered by a total of <paramref name="count"/> written messages.</summary>
+    /// <summary>Completes the flushes that were waiting for at most <paramref name="count"/> messages to be written.</summary>
     public void OnWritten(long count)
     {
         while (_entries.TryPeek(out var first) && first.Position <= count)

@@ -4,16 +4,20 @@ using Mosaik.Streams.Protocol;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>Lets a layer above a producer exchange messages with individual consumers. Called from any thread.</summary>
+/// <summary>
+/// Hooks that let a layer above a producer, such as a broadcast, exchange messages with individual consumers. Called from any thread.
+/// </summary>
 internal interface IConnectionFraming
 {
     /// <summary>
-    /// Called when a consumer subscribes. The preamble is sent first, followed by every message accepted after this call and possibly some
-    /// earlier ones.
+    /// Called when a consumer subscribes. The consumer first receives the messages that this method adds to <paramref name="preamble"/>. It
+    /// then receives every message that the producer accepts after this call, possibly preceded by some messages accepted earlier.
     /// </summary>
     /// <param name="link">The consumer's link.</param>
-    /// <param name="backlog">Identifies the subscription as a recipient.</param>
-    /// <param name="isAddressable">Whether the consumer has announced <see cref="StreamHandshake.AddressedMark"/>.</param>
+    /// <param name="backlog">The subscription's send queue, which also identifies it as a recipient.</param>
+    /// <param name="isAddressable">
+    /// Whether the consumer supports messages to selected recipients (<see cref="StreamHandshake.AddressedMark"/>).
+    /// </param>
     /// <param name="preamble">Receives the connection's preamble messages.</param>
     IFramedConnection Open(Link link, Backlog backlog, bool isAddressable, Queue<byte[]> preamble);
 }

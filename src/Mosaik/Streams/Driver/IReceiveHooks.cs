@@ -5,7 +5,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// Lets a layer above a consumer learn each message's sender and the position of disconnects in the queue. Called from any thread.
+/// Hooks that let a layer above a consumer, such as a broadcast, identify each message's sender and insert disconnect and loss markers into
+/// the message queue. Called from any thread.
 /// </summary>
 internal interface IReceiveHooks<T>
 {
@@ -25,7 +26,7 @@ internal interface IReceiveHooks<T>
 /// <summary>The messages that the layer above a consumer sends to one producer.</summary>
 internal interface IBackChannel
 {
-    /// <summary>The next message, which is never empty, or null.</summary>
+    /// <summary>Dequeues the next message, or returns null if there is none. A message is never empty.</summary>
     byte[]? TakeMessage();
 
     /// <summary>Called when the connection closes.</summary>

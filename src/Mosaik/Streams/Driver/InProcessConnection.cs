@@ -11,7 +11,9 @@ namespace Mosaik.Streams.Driver;
 /// One side of an in-memory, single-stream connection from a node to itself. It gives a local subscription the same backpressure, access
 /// rules, filters and close behavior as a remote one.
 /// </summary>
-/// <remarks>Written data counts as acknowledged. A link never closes only its stream, so closing the stream closes the connection.</remarks>
+/// <remarks>
+/// Written data counts as acknowledged. Closing the stream closes the connection, because links never close one without the other.
+/// </remarks>
 internal sealed class InProcessConnection : ITransportConnection, ITransportStream
 {
     private static long LastId; // negative, to avoid the ids of real transports

@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// Replaces the transport and the protocol router for consumers of the node's own streams: opens an in-process link and runs its server
-/// side.
+/// Connects consumers to producers on the same node. It opens an in-process link and runs the link's server side, bypassing the transport
+/// and the protocol router.
 /// </summary>
 internal sealed class InProcessLinks(LinkContext links, PeerId node)
 {

@@ -19,7 +19,7 @@ internal sealed class InProcessPipe(TaskScheduler scheduler)
     private long _totalWritten;
     private bool _isClosed;
 
-    /// <summary>The total number of bytes written. They remain readable even after the pipe closes.</summary>
+    /// <summary>The total number of bytes written. Written bytes can still be read after the pipe closes.</summary>
     public long TotalWritten => Volatile.Read(ref _totalWritten);
 
     /// <summary>Reads the available bytes, waiting for at least one. Returns 0 if the pipe is closed and empty.</summary>

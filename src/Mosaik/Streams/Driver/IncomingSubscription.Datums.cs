@@ -14,8 +14,8 @@ namespace Mosaik.Streams.Driver;
 internal sealed partial class IncomingSubscription<T>
 {
     /// <summary>
-    /// The amount of data that decodes in about the time needed to wake a thread. If more is buffered, the application starts reading in
-    /// parallel.
+    /// Decoding this many bytes takes about as long as waking a thread. If more bytes are buffered, the application's reader is woken on
+    /// another thread, so that it runs in parallel with decoding.
     /// </summary>
     private const int SmallBatchBytes = 4 * 1024;
 
@@ -34,14 +34,15 @@ internal sealed partial class IncomingSubscription<T>
     private int _reportedWaitSequence;
 
     /// <summary>
-    /// Notifies the producer that the application is reading, if its messages had to wait for queue space. Flow control would reveal this
-    /// only after a large amount was read. Only the consumer's loop calls this method.
+    /// Notifies the producer that the application is still reading, if received messages had to wait for queue space. Without the report,
+    /// the producer would see no progress until enough data had been read to extend the flow control window. Only the consumer's loop calls
+    /// this method.
     /// </summary>
     public void ReportProgress()
     {
         var waitSequence = Volatile.Read(ref _waitSequence);
         if (!_acceptsProgressReports || (waitSequence == _reportedWaitSequence && waitSequence % 2 == 0))
-            return; // the producer does not accept reports, or nothing has waited since the last one
+            return; // the producer does not accept reports, or no message has waited since the last report
         _reportedWaitSequence = waitSequence;
         Volatile.Write(ref _isProgressReportPending, 1);
         _sendSignal.Set();
@@ -187,7 +188,10 @@ internal sealed partial class IncomingSubscription<T>
         }
     }
 
-    /// <summary>Queues the messages that precede a loss or an error, so that they are neither lost with it nor overtaken by its report.</summary>
+    /// <summary>
+    /// Queues the messages decoded so far. Called before a loss or an error is reported, so that earlier messages are still delivered, and
+    /// are queued before the report.
+    /// </summary>
     private void FlushBatch()
     {
         foreach (var delivery in _batch)

@@ -11,8 +11,8 @@ namespace Mosaik.Streams.Driver;
 /// <summary>The consumer's side of one subscription. It connects to one producer, receives messages, and reconnects after failures.</summary>
 /// <remarks>
 /// Each attempt connects to the producer's current address, sends the handshake, validates the StartStream response, and receives until the
-/// connection closes. The close reason and the connection's health determine the next attempt's delay (<see cref="ReconnectCore"/>). The
-/// loop runs while the producer is a candidate, and never throws.
+/// connection closes. The close reason and the connection's health determine the delay before the next attempt
+/// (<see cref="ReconnectCore"/>). The loop runs until the consumer stops the subscription, and never throws.
 /// </remarks>
 internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
 {
@@ -47,7 +47,9 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// <param name="consumer">The owning consumer.</param>
     /// <param name="entry">The producer's peer entry.</param>
     /// <param name="previous">Completes when the previous subscription has stopped.</param>
-    /// <param name="checksRtt">Whether the rules need a round-trip time that is still unknown, so they must run again after connecting.</param>
+    /// <param name="checksRtt">
+    /// Whether the access rules depend on a round-trip time that is not known yet. If so, they are evaluated again after connecting.
+    /// </param>
     public IncomingSubscription(ConsumerDriver<T> consumer, PeerEntry entry, Task previous, bool checksRtt)
     {
         _previous = previous;
@@ -66,7 +68,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     /// <summary>Updates the producer's peer entry. Changed content triggers an early reconnection attempt.</summary>
     public void Update(PeerEntry entry, bool contentChanged)
     {
-        Interlocked.Exchange(ref _entry, entry); // a concurrently created channel that is missed here reads the new entry itself
+        Interlocked.Exchange(ref _entry, entry); // a channel that is being created concurrently reads the new entry itself
         if (_channel is { } channel)
             _consumer.Channels.UpdatePeer(channel, entry);
         if (contentChanged)
@@ -112,8 +114,9 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
     {
         await _previous.ConfigureAwait(false);
 
-        // The first channel is listed immediately, unless the round-trip time check may still reject the producer. Channels of the slow
-        // retry schedule are listed only once connected, so that refusing producers do not flap in the list.
+        // Add the first channel to Consumer.Producers immediately, unless the round-trip time check may still reject the producer. After
+        // that channel terminates, a new channel is added only once it is connected, so that a producer that keeps refusing does not
+        // repeatedly appear and disappear.
         if (!_stop.IsCancellationRequested && !_checksRtt)
             GetOrAddChannel();
         while (!_stop.IsCancellationRequested)
@@ -222,7 +225,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
         }
         catch (MosaikException error)
         {
-            // Any failing operation may carry the producer's code.
+            // The producer's close code may be in the exception or on the connection.
             var code = (error as LinkException)?.RemoteCode ?? link?.Connection.CloseInfo?.RemoteCode;
             return (code is null ? AttemptEnd.Lost : AttemptEnd.ClosedByPeer, code, IsHealthy());
         }

@@ -13,12 +13,13 @@ namespace Mosaik.Streams.Driver;
 /// The producer's side of one subscription: the long-lived loop that writes to one consumer.
 /// </summary>
 /// <remarks>
-/// <para>The loop sends StartStream, and then repeatedly writes all queued messages as one batch. A non-empty backlog is never delayed.
-/// Statistics are updated before the write, so the counters include every message that the consumer has received.</para> <para>The
-/// subscription closes exactly once, for the first reason that occurs: lag, a close by the consumer, a lost connection or a drain. Closing
-/// the link with that reason also aborts a pending write. Writes are never cancelled by token, because that would close the link with code
-/// 102.</para> <para>After an idle period, a sender writes its message inline while the loop sleeps, which avoids a thread switch. The loop
-/// completes any write that the transport does not accept immediately.</para>
+/// <para>The loop sends the StartStream response, and then repeatedly writes the queued messages (the backlog) as a batch. It never waits
+/// for a batch to fill. Statistics are updated before the write, so the counters include every message that the consumer has
+/// received.</para> <para>The subscription closes exactly once, for the first reason that occurs: lag, a close by the consumer, a lost
+/// connection or a drain. Closing the link with that reason also aborts a pending write. Writes are never cancelled by token, because that
+/// would close the link with code 102 (Cancelled).</para> <para>After an idle period, the sending thread writes its message itself (an
+/// inline write) while the loop sleeps, which avoids a thread switch. The loop completes any write that the transport does not accept
+/// immediately.</para>
 /// </remarks>
 internal sealed class OutgoingSubscription<T> : IBacklogOwner
 {
@@ -73,8 +74,8 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     public FlushWaiters Flushes { get; }
 
     /// <summary>
-    /// Returns whether the stream closed before this consumer acknowledged all its messages. A consumer that left or lost its authorization
-    /// does not count, because it does not want or may not have the rest.
+    /// Returns whether the stream closed before this consumer acknowledged all its messages. Returns false if the consumer left or lost its
+    /// authorization, because the remaining messages were then not meant to be delivered.
     /// </summary>
     public bool IsDrainIncomplete(CloseCode reason) =>
         _draining && !_isDrained && reason == CloseCode.GracefulShutdown && _link.Connection.CloseInfo?.RemoteCode is null;
@@ -124,14 +125,14 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     public (long Datums, long Bytes, long Missed) AddTo(long datums, long bytes, long missed) =>
         (datums + _channel.Datums, bytes + _channel.Bytes, missed + _channel.Dropped);
 
-    /// <summary>Starts a graceful close: writes the backlog within the drain timeout, and then closes with code 204.</summary>
+    /// <summary>Starts a graceful close: writes the backlog within the drain timeout, and then closes with GracefulShutdown.</summary>
     public void BeginDrain()
     {
         _draining = true;
         _wake.Set();
     }
 
-    /// <summary>Closes with code 204 when the drain timeout expires, discarding the backlog.</summary>
+    /// <summary>Closes with GracefulShutdown when the drain timeout expires, discarding the backlog.</summary>
     public void EndDrain() => End(CloseCode.GracefulShutdown);
 
     /// <summary>Waits until everything written so far is acknowledged, or the subscription has ended.</summary>
@@ -248,7 +249,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
     }
 
-    /// <summary>Counts the batch and hands it to the transport.</summary>
+    /// <summary>Adds the batch to the statistics and passes it to the transport.</summary>
     private ValueTask BeginWrite()
     {
         var batch = Backlog.Batch;
@@ -312,13 +313,13 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         }
     }
 
-    /// <summary>Returns the consumer's close code. Without one, returns 204 while draining and 103 otherwise.</summary>
+    /// <summary>Returns the consumer's close code, or a fallback code if the consumer sent none.</summary>
     private CloseCode ReasonOf(TransportCloseInfo? info) =>
         info?.RemoteCode ?? (_draining ? CloseCode.GracefulShutdown : CloseCode.UnexpectedClose);
 
     /// <summary>
-    /// Closes the subscription; the first reason wins. The channel terminates before the backlog is removed, so a sender that is unblocked
-    /// by the last consumer's removal also sees the producer offline.
+    /// Closes the subscription. Only the first call has an effect. The channel is terminated before the backlog is removed, because
+    /// removing the backlog can unblock a sender. If this was the last consumer, that sender must already see the producer as offline.
     /// </summary>
     private void End(CloseCode reason)
     {

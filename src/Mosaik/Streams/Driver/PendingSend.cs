@@ -23,7 +23,7 @@ internal sealed class PendingSend<T>
         Completion = new Completion(scheduler);
     }
 
-    /// <summary>The original message, which filters and the sink for undelivered messages need.</summary>
+    /// <summary>The original message. It is needed to evaluate filters and to report the message as undelivered.</summary>
     public T? Datum { get; }
 
     /// <summary>The encoded message, or null if there is nothing to publish.</summary>
@@ -35,7 +35,7 @@ internal sealed class PendingSend<T>
     /// <summary>The producer handle that started the send.</summary>
     public ProducerHandle Handle { get; }
 
-    /// <summary>The node in the send queue. Null once the send has completed or been withdrawn.</summary>
+    /// <summary>This send's element in the linked send queue. Null once the send has completed or been withdrawn.</summary>
     public LinkedListNode<PendingSend<T>>? Node { get; set; }
 
     /// <summary>Completes the sender's wait.</summary>

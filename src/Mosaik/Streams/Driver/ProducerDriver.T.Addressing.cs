@@ -8,8 +8,8 @@ internal sealed partial class ProducerDriver<T>
     private int _queuedAddressedSends;
 
     /// <summary>
-    /// Sends a message to selected subscriptions, and completes once it is accepted. It overtakes queued sends that share none of its
-    /// recipients, so a consumer with a full buffer does not block the others.
+    /// Sends a message to selected subscriptions, and completes once the message is buffered. The send may overtake queued sends to other
+    /// recipients, so that a consumer with a full buffer does not block the other consumers.
     /// </summary>
     public ValueTask SendToAsync(List<Backlog> recipients, T datum, ProducerHandle handle)
     {

@@ -7,11 +7,12 @@ namespace Mosaik.Streams.Driver;
 
 /// <content>
 /// The send path: a message is accepted immediately or waits in the send queue. Encoding is user code, so it runs before the lock is taken,
-/// and it is skipped while there are no subscribers. A sender that then needs the bytes releases the lock, encodes and retries.
+/// and it is skipped while there are no subscribers. If a consumer subscribes meanwhile or the send must be queued, the sender releases the
+/// lock, encodes the message and retries.
 /// </content>
 internal sealed partial class ProducerDriver<T>
 {
-    /// <summary>Accepts the message immediately, or returns the reason that it cannot.</summary>
+    /// <summary>Accepts the message without waiting, or returns the reason why it was not accepted.</summary>
     public SendResult TrySend(T datum, ProducerHandle handle)
     {
         if (_closed || handle.IsClosed)
@@ -159,7 +160,10 @@ internal sealed partial class ProducerDriver<T>
         }
     }
 
-    /// <summary>Accepts a message if no send is queued and the fan-out has space. The caller must hold the lock.</summary>
+    /// <summary>
+    /// Returns whether a message can be accepted now, which requires an empty send queue and free buffer space. The caller must hold the
+    /// lock.
+    /// </summary>
     private SendResult Admit(ProducerHandle handle) =>
         _closed || handle.IsClosed ? SendResult.Closed
         : !_online ? SendResult.Offline
@@ -180,7 +184,9 @@ internal sealed partial class ProducerDriver<T>
         return true;
     }
 
-    /// <summary>Adds a message to the matching backlogs. The caller must hold the lock.</summary>
+    /// <summary>
+    /// Adds a message to the backlog (outgoing queue) of each subscription whose filter matches. The caller must hold the lock.
+    /// </summary>
     private void Publish(T datum, SharedFrame frame, ref PublishEffects effects)
     {
         effects.IsUndelivered = _core.Publish(frame, _criteria.Evaluate(datum), ref effects) == 0;

@@ -13,13 +13,13 @@ namespace Mosaik.Streams.Driver;
 /// The implementation of one produced stream, which fans messages out to its subscriptions. All producer handles on the node share it.
 /// </summary>
 /// <remarks>
-/// <para>Publishing runs on the sender's thread: it encodes the message, adds it to each subscription's backlog under the lock, and then
-/// wakes the idle writers or writes inline for one of them. Each subscription's writer loop (<see cref="OutgoingSubscription{T}"/>) sends
-/// its backlog in batches. When the buffer is full, senders wait in a FIFO send queue, which the thread that frees space processes.
-/// <see cref="FanOutCore"/> decides which subscription gets each message; this class adds the lock, the send queue, the online flag and the
-/// lifecycle.</para> <para>The driver starts with one handle. To close it, call <see cref="MarkClosed"/> and then <see cref="CloseAsync"/>,
-/// once each.</para> <para>Lock order: the channel set's lock, then <see cref="_lock"/>. Do not await or run user callbacks under the
-/// lock.</para>
+/// <para>Publishing runs on the sender's thread. The sender encodes the message, and adds it to each subscription's outgoing queue
+/// (backlog) under the lock. Each subscription has a writer loop (<see cref="OutgoingSubscription{T}"/>) that sends its backlog in batches.
+/// The sender wakes the idle writers, and may write one subscription's batch itself (an inline write). When the buffer is full, senders
+/// wait in a FIFO send queue, which is processed by whichever thread frees space. <see cref="FanOutCore"/> decides which subscriptions get
+/// each message; this class adds the lock, the send queue, the online flag and the lifecycle.</para> <para>The driver starts with one
+/// handle. To close the driver, call <see cref="MarkClosed"/> and then <see cref="CloseAsync"/>, once each.</para> <para>Lock order: the
+/// channel set's lock, then <see cref="_lock"/>. Do not await or run user callbacks under the lock.</para>
 /// </remarks>
 internal sealed partial class ProducerDriver<T> : ProducerDriver
 {
@@ -114,7 +114,6 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
 
     internal StreamContext Context => _context;
 
-    /// <summary>The conditions to wait for.</summary>
     public StreamWhen When { get; }
 
     /// <summary>The options with which the stream was created.</summary>
@@ -283,7 +282,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         {
             missed = _core.Remove(subscription.Backlog);
             if (_options.Lagging != LagPolicy.Skip)
-                missed += subscription.Backlog.Dropped; // skipped messages have already been counted
+                missed += subscription.Backlog.Dropped; // with LagPolicy.Skip, these were counted when they were skipped
             var lost = reason == CloseCode.TooSlow ? subscription.Backlog.Unacknowledged() : default;
             channel.SetUndelivered(lost.Count, lost.Bytes);
             missed += lost.Count;
@@ -331,7 +330,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             }
             catch (OperationCanceledException)
             {
-                // The drain timed out. Close the remaining subscriptions with code 204.
+                // The drain timed out. Close the remaining subscriptions with GracefulShutdown.
                 foreach (var subscription in subscriptions)
                     subscription.EndDrain();
             }
@@ -360,8 +359,8 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     }
 
     /// <summary>
-    /// Compiles a consumer's filter. Returns a close code if it is malformed, and otherwise null. An unsupported filter is not confirmed in
-    /// the handshake, so the consumer applies it.
+    /// Compiles a consumer's filter. Returns a close code if the filter is malformed, and otherwise null. If the filter is unsupported,
+    /// <paramref name="matcher"/> is null and the consumer filters the messages itself.
     /// </summary>
     private static CloseCode? Prepare(Criteria criteria, out CriteriaMatcher<T>? matcher)
     {

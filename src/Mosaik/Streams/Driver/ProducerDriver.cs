@@ -13,7 +13,7 @@ internal abstract class ProducerDriver
     /// <summary>The stream's name in logs and errors.</summary>
     public abstract string Name { get; }
 
-    /// <summary>A second id, by which some consumers look for the stream.</summary>
+    /// <summary>An alternative id for the stream, if Rust consumers derive a different id from the message type.</summary>
     public abstract StreamId? Alias { get; }
 
     /// <summary>The stream's id and its alias, if any.</summary>

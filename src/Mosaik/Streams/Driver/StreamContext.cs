@@ -71,7 +71,10 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Links from consumers of this node to its own producers.</summary>
     public InProcessLinks InProcessLinks { get; } = new(discovery.Driver.Node.Links, discovery.Driver.Node.Id);
 
-    /// <summary>Looks up a peer or this node for access rules, ignoring the round-trip time limit. Returns null if it is unknown.</summary>
+    /// <summary>
+    /// Looks up a peer or this node, for evaluating access rules. Peers that exceed the round-trip time limit are included. Returns null if
+    /// the id is unknown.
+    /// </summary>
     public PeerInfo? Find(PeerId id) =>
         id == LocalId ? new PeerInfo(Discovery.Driver.Local.Entry, TimeSpan.Zero) : Discovery.Catalog.GetKnown(id);
 

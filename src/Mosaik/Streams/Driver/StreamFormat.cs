@@ -3,20 +3,22 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// The format of one stream or broadcast. Every format except postcard has its own stream id, so that no consumer reads bytes of
-/// another format: not even a Rust node or an older node, which negotiate nothing.
+/// The serialization format of one stream or broadcast. Every format except postcard changes the stream id, so a consumer never receives
+/// bytes in another format. This also protects Rust nodes and older nodes, which do not negotiate formats.
 /// </summary>
 /// <param name="Id">The id on the wire.</param>
 /// <param name="Codec">The format's codec; null for postcard, and for a type that encodes itself.</param>
-/// <param name="Mismatch">The alternative stream that a consumer watches, to report producers that use another format.</param>
+/// <param name="Mismatch">
+/// The stream's id under another format. A consumer watches that id to report producers that use the wrong format.
+/// </param>
 internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Codec, FormatMismatch Mismatch)
 {
     private const int FormatBytes = 8;
 
     /// <summary>Resolves the format of a stream.</summary>
-    /// <param name="stream">The id that the application gave.</param>
-    /// <param name="given">The format in its options.</param>
-    /// <param name="nodeFormat">The node's format, which does not apply to a type that encodes itself.</param>
+    /// <param name="stream">The stream id that the application specified.</param>
+    /// <param name="given">The format specified in the stream's options, if any.</param>
+    /// <param name="nodeFormat">The node's default format, which does not apply to a type that encodes itself.</param>
     public static StreamFormat<T> Of(StreamId stream, DatumFormat? given, DatumFormat nodeFormat)
     {
         var format = given ?? (typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? DatumFormat.Postcard : nodeFormat);
@@ -24,7 +26,10 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
         return new(IdOf(stream, format), format.IsPostcard ? null : format.GetCodec<T>(), new FormatMismatch(IdOf(stream, other), other.Name, format.Name));
     }
 
-    /// <summary>The format replaces the last bytes of the id. That is idempotent, so a handle's <c>StreamId</c> can be used to open another handle.</summary>
+    /// <summary>
+    /// Derives the wire id by replacing the last bytes of the stream id with a hash of the format name. The operation is idempotent, so the
+    /// <c>StreamId</c> of a producer or consumer can be used to open the same stream again.
+    /// </summary>
     private static StreamId IdOf(StreamId stream, DatumFormat format)
     {
         if (format.WireName is not { } name)
@@ -36,8 +41,8 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
     }
 }
 
-/// <summary>The same stream in the format that a misconfigured or not yet upgraded producer most likely uses.</summary>
-/// <param name="Id">Its id.</param>
-/// <param name="Theirs">The name of that format.</param>
+/// <summary>Identifies a stream under the format that a misconfigured or not yet upgraded producer most likely uses.</summary>
+/// <param name="Id">The stream's id under the producer's format.</param>
+/// <param name="Theirs">The name of the producer's format.</param>
 /// <param name="Ours">The name of the consumer's format.</param>
 internal sealed record FormatMismatch(StreamId Id, string Theirs, string Ours);

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Streams.Driver;
 
-/// <summary>The instruments <c>mosaik.streams.*</c> of one network.</summary>
+/// <summary>The <c>mosaik.streams.*</c> metrics of one network.</summary>
 internal sealed class StreamMetrics
 {
     private readonly GuardedCounter _producersActive;
@@ -121,7 +121,7 @@ internal sealed class StreamMetrics
 
     public void Dropped(in TagList labels, long items) => _itemsDropped.Add(items, labels);
 
-    /// <summary>Counts the messages that one consumer had not been sent when the stream closed.</summary>
+    /// <summary>Counts the messages that were still queued for one consumer when the stream closed.</summary>
     public void Abandoned(in TagList labels, long items) => _itemsAbandoned.Add(items, labels);
 
     /// <summary>Counts a message that had no recipient.</summary>

@@ -9,9 +9,9 @@ namespace Mosaik.Streams.Driver;
 
 /// <summary>Validates the handshake of an inbound subscription, and passes the link to the stream's producer.</summary>
 /// <remarks>
-/// Each connection has its own task and deadline. Before anything is read, the peer must be in the catalog (otherwise code 401, after which
-/// it syncs catalogs and retries) and within the round-trip time limit (otherwise code 10403). If <see cref="MaxConcurrentHandshakes"/> handshakes are in
-/// progress, the connection waits, and the wait counts against its deadline.
+/// Each connection has its own task and deadline. Two checks run before anything is read. A peer that is not in the catalog is refused with
+/// UnknownPeer, after which it syncs catalogs and retries. A peer that exceeds the round-trip time limit is refused with NotAllowed. If
+/// <see cref="MaxConcurrentHandshakes"/> handshakes are in progress, the connection waits, and the wait counts against its deadline.
 /// </remarks>
 internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams streams) : IProtocolHandler
 {
@@ -37,7 +37,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
             Task served;
             try
             {
-                served = DispatchAsync(inbound, link, payload); // the checks finish before its first await
+                served = DispatchAsync(inbound, link, payload); // validates synchronously, so the slot can then be released
             }
             finally
             {
@@ -91,7 +91,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         {
             holdsSlot = await _handshakeSlots.PostAsync(inbound.RemoteId, deadline.Token).ConfigureAwait(false);
 
-            // On shutdown, producers close their links with code 204. The termination token is only a fallback.
+            // On shutdown, producers close their links with GracefulShutdown. The termination token is only a fallback.
             link = await inbound.AcceptLinkAsync(deadline, termination).ConfigureAwait(false);
             return (link, await link.ReceiveAsync(deadline).ConfigureAwait(false));
         }

@@ -5,14 +5,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// The messages of one subscription that its transport has not yet accepted: a ring of frames that grows to twice the buffer size, and the
-/// batch being written. It also tracks which thread may write.
+/// The outgoing queue of one subscription. It holds the messages that the transport has not yet accepted: a ring buffer of waiting frames,
+/// which grows up to twice the producer's buffer size, and the batch being written. It also tracks which thread may write.
 /// </summary>
 /// <remarks>
-/// Only one thread writes at a time: either the subscription's writer loop (<see cref="Take"/>), or a sender that writes inline while the
-/// writer is idle (<see cref="TryBeginInlineWrite"/>), which avoids a thread switch. During an inline write, the writer gets no batch and sleeps until
-/// woken. The writing thread sends <see cref="Batch"/>, releases it, and calls <see cref="OnBatchWritten"/>. The caller must serialize all
-/// calls, but the writing thread owns the batch and may use it without a lock.
+/// Only one thread writes at a time. Normally this is the subscription's writer loop (<see cref="Take"/>). While the writer is idle, the
+/// thread that publishes a message (the sender) may write it directly, which avoids a thread switch. This is called an inline write
+/// (<see cref="TryBeginInlineWrite"/>). During an inline write, the writer gets no batch and sleeps until woken. The writing thread sends
+/// <see cref="Batch"/>, releases it, and calls <see cref="OnBatchWritten"/>. The caller must serialize all calls, but the writing thread
+/// owns the batch and may use it without a lock.
 /// </remarks>
 internal sealed class Backlog
 {
@@ -32,13 +33,14 @@ internal sealed class Backlog
     private const float Weight = 1f / 1024;
 
     /// <summary>
-    /// The minimum average interval between inline writes. Encrypting and sending a packet takes about half as long, so faster messages are
-    /// better batched by the writer.
+    /// The minimum average interval between inline writes. Encrypting and sending a packet takes about half of this time, so at higher
+    /// message rates it is more efficient to let the writer batch the messages.
     /// </summary>
     private static readonly TimeSpan InlineInterval = TimeSpan.FromMicroseconds(15);
 
     /// <summary>
-    /// The burst allowance for inline writes. A delayed sender catches up inline, because waking the writer would take longer.
+    /// The burst allowance for inline writes. A sender that was briefly delayed may write several messages inline in quick succession,
+    /// which is faster than waking the writer.
     /// </summary>
     private static readonly TimeSpan InlineBurst = InlineInterval * 8;
 
@@ -86,7 +88,7 @@ internal sealed class Backlog
     /// <summary>The number of messages that the transport has not yet accepted.</summary>
     public int Count => _waiting + _taken;
 
-    /// <summary>The size of those messages in bytes, including headers.</summary>
+    /// <summary>The total size in bytes, including headers, of the messages in <see cref="Count"/>.</summary>
     public long Bytes => _waitingBytes + _takenBytes;
 
     /// <summary>The number of messages ever added. Subtracting <see cref="Count"/> gives the number written.</summary>
@@ -127,9 +129,10 @@ internal sealed class Backlog
     }
 
     /// <summary>
-    /// Moves waiting frames into <see cref="Batch"/> for the writer, up to <paramref name="maxBytes"/> but at least one, and returns their
-    /// number. They stay in <see cref="Count"/> until <see cref="OnBatchWritten"/>. Returns 0 if none is waiting; the next publish wakes the
-    /// writer. Returns <see cref="InlineWritePending"/> during an inline write; the sender wakes the writer if necessary.
+    /// Moves waiting frames into <see cref="Batch"/> for the writer, and returns how many were moved. The batch is limited to
+    /// <paramref name="maxBytes"/>, except that the first frame is always taken. The frames remain in <see cref="Count"/> until
+    /// <see cref="OnBatchWritten"/>. Returns 0 if no frame is waiting, in which case the next publish wakes the writer. Returns
+    /// <see cref="InlineWritePending"/> during an inline write, in which case the sender wakes the writer if necessary.
     /// </summary>
     public int Take(int maxBytes)
     {
@@ -172,7 +175,7 @@ internal sealed class Backlog
     /// <summary>Marks the writer as stopped. Returns false during an inline write, after which the sender wakes the writer.</summary>
     public bool TryRetire() => _isRetired = !_isWritingInline;
 
-    /// <summary>Releases the frames that still wait.</summary>
+    /// <summary>Releases the frames that have not been moved into a batch.</summary>
     public void ReleaseWaiting()
     {
         while (_waiting > 0)

@@ -5,18 +5,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// Encodes a filter as an extension block after the ids in the consumer's handshake. Rust mosaik 0.3.18 and older .NET producers ignore the
-/// block.
+/// Encodes a filter as an extension block that follows the network and stream ids in the consumer's handshake. The block is ignored by Rust
+/// mosaik 0.3.18 and by older .NET producers.
 /// </summary>
 /// <remarks>
 /// <code>
 /// "crit" | version 1 | postcard: conditions: [(member: string, form: 0 any of (values: [bytes])
 /// | 1 range (from: Option&lt;bytes&gt;, to: Option&lt;bytes&gt;))]
 /// </code>
-/// A producer confirms that it applies the filter by sending the five-byte prefix after the ids in StartStream. Otherwise, the consumer
-/// applies the filter. Neither is sent for an empty filter, so that the consumer's handshake is then identical to Rust's. An unknown
-/// block or version means no filter. A version 1 block that is malformed or exceeds the limits of <see cref="Criteria"/> is a protocol
-/// violation.
+/// A producer confirms that it applies the filter by sending the five-byte prefix after the ids in its StartStream response. Otherwise, the
+/// consumer applies the filter. For an empty filter, neither the block nor the confirmation is sent, so the handshake is the same as a Rust
+/// consumer's. An unknown block or version means no filter. A version 1 block that is malformed or exceeds the limits of
+/// <see cref="Criteria"/> is a protocol violation.
 /// </remarks>
 internal static class CriteriaCodec
 {

@@ -10,7 +10,7 @@ internal enum CriteriaOutcome
     /// <summary>The filter can be evaluated.</summary>
     Prepared,
 
-    /// <summary>The message has no such member, or the member does not support the comparison.</summary>
+    /// <summary>The message type has no such field or property (member), or the member's type does not support the comparison.</summary>
     Unsupported,
 
     /// <summary>A value cannot be decoded as the member's type.</summary>

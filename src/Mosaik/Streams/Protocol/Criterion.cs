@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>One condition of a <see cref="Criteria"/> filter: a member equals one of several values, or lies in an inclusive range.</summary>
+/// <summary>
+/// One condition of a <see cref="Criteria"/> filter: a field or property (member) of the message equals one of several values, or lies in
+/// an inclusive range.
+/// </summary>
 /// <remarks>Values are postcard-encoded as the member's type. Instances have value equality.</remarks>
 internal sealed class Criterion : IEquatable<Criterion>
 {

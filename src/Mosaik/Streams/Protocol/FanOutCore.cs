@@ -7,20 +7,20 @@ namespace Mosaik.Streams.Protocol;
 /// <summary>A producer's fan-out logic, without I/O: it distributes messages to subscriptions, applies backpressure and detects lag.</summary>
 /// <remarks>
 /// <para>Each subscription has a backlog of frames that its transport has not yet accepted. A message is added to all active backlogs in
-/// one step. Backpressure depends on the policy: the producer has capacity either while the fastest subscription has (ignoring those whose
-/// filters rarely match), or only while all have. A subscription is lagging if its backlog has reached twice the buffer size when a message
-/// is published, or if it blocks senders without progress for the stall timeout. A lagging subscription is disconnected, or the message is
-/// skipped for it.</para> <para>Call order per subscription: <see cref="Add"/>; then any number of
-/// <see cref="Publish(SharedFrame, ref PublishEffects)"/>, <see cref="OnConsumerProgress"/>, and <see cref="Backlog.Take"/> followed by
-/// <see cref="OnBatchWritten"/>; then <see cref="Remove"/>. The caller serializes all calls, passes the time, and handles encoding, waiting
-/// senders, links and conditions.</para>
+/// one step. Backpressure depends on the policy. With SlowProducer, senders wait as soon as any backlog is full. With the other policies,
+/// senders wait only when all backlogs are full, not counting subscriptions whose filters rarely match. A subscription is lagging if its
+/// backlog has reached twice the buffer size when a message is published, or if it blocks senders without making progress for the stall
+/// timeout. Depending on the policy, a lagging subscription is disconnected or misses the message.</para> <para>Call order per
+/// subscription: <see cref="Add"/>; then any number of <see cref="Publish(SharedFrame, ref PublishEffects)"/>,
+/// <see cref="OnConsumerProgress"/>, and <see cref="Backlog.Take"/> followed by <see cref="OnBatchWritten"/>; then <see cref="Remove"/>.
+/// The caller serializes all calls, passes the current time, and handles encoding, waiting senders, links and conditions.</para>
 /// </remarks>
 internal sealed class FanOutCore
 {
-    /// <summary>Longer stall timeouts are treated as infinite, so that adding one to a time cannot overflow.</summary>
+    /// <summary>Longer stall timeouts are treated as infinite, so that computing a deadline cannot overflow.</summary>
     private static readonly TimeSpan MaxStallTimeout = TimeSpan.MaxValue / 2;
 
-    /// <summary>The value of <c>Timeout.InfiniteTimeSpan</c>, a type that protocol cores may not reference.</summary>
+    /// <summary>Equal to <c>Timeout.InfiniteTimeSpan</c>. Classes in the I/O-free protocol layer may not reference <c>Timeout</c>.</summary>
     private static readonly TimeSpan Never = TimeSpan.FromMilliseconds(-1);
 
     private readonly int _bufferSize;
@@ -60,8 +60,9 @@ internal sealed class FanOutCore
             if (_policy == LagPolicy.SlowProducer)
                 return AllHaveCapacity;
 
-            // Subscriptions with capacity count only if their combined match rate is at least half that of any full subscription. A
-            // subscription that matches few messages never falls behind, so it must not disable backpressure.
+            // A subscription whose filter rarely matches never falls behind, so it must not disable backpressure. Publishing therefore
+            // continues only if the subscriptions with free space together match at least half as many messages as the busiest full
+            // subscription.
             var (availableRate, maxFullRate) = (0f, 0f);
             foreach (var backlog in _active)
             {
@@ -89,7 +90,8 @@ internal sealed class FanOutCore
                     continue;
                 var stalledAt = StalledAt(backlog, since);
 
-                // With SlowProducer, each subscription can stall on its own. Otherwise, progress by any of them postpones the deadline.
+                // With SlowProducer, the first subscription to stall sets the deadline. Otherwise, progress by any subscription postpones
+                // it.
                 if (deadline is null || (_policy == LagPolicy.SlowProducer ? stalledAt < deadline : stalledAt > deadline))
                     deadline = stalledAt;
             }
@@ -173,7 +175,10 @@ internal sealed class FanOutCore
         return matched;
     }
 
-    /// <summary>Returns whether a message for these subscriptions may be published: one has capacity, or all have closed.</summary>
+    /// <summary>
+    /// Returns whether a message for these subscriptions may be published, because at least one recipient has buffer space or all
+    /// recipients have closed.
+    /// </summary>
     public bool HasCapacityFor(List<Backlog> recipients)
     {
         var isBlocked = false;
@@ -251,7 +256,7 @@ internal sealed class FanOutCore
 
     /// <summary>
     /// Disconnects the stalled subscriptions once <see cref="StallDeadline"/> has passed. With the Skip policy, it instead suspends
-    /// backpressure until a subscription that determines backpressure makes progress.
+    /// backpressure until a subscription makes progress (see <see cref="CanClearStall"/>).
     /// </summary>
     public void OnStallCheck(TimeSpan now, ref PublishEffects effects)
     {
@@ -292,8 +297,8 @@ internal sealed class FanOutCore
     }
 
     /// <summary>
-    /// Progress by a subscription with a low match rate does not clear a stall, because the full subscriptions would immediately block
-    /// senders again.
+    /// Returns whether progress by this subscription turns backpressure back on. Progress by a subscription whose filter rarely matches is
+    /// ignored, because the full subscriptions would immediately block senders again.
     /// </summary>
     private bool CanClearStall(Backlog backlog)
     {
@@ -313,8 +318,8 @@ internal sealed class FanOutCore
         backlog.Count == 0 || (backlog.Count < _bufferSize && backlog.Bytes < _maxBufferedBytes);
 
     /// <summary>
-    /// The byte limit applies only to two or more messages. Otherwise, with messages above that limit, every subscription that is one
-    /// message behind the fastest would count as lagging.
+    /// Returns whether a backlog has reached twice the message or byte limit. The byte limit is ignored for a single message. Otherwise,
+    /// one very large message would make every subscription except the fastest count as lagging.
     /// </summary>
     private bool IsLagging(Backlog backlog) =>
         backlog.Count >= 2L * _bufferSize || (backlog.Count > 1 && backlog.Bytes >= 2 * _maxBufferedBytes);

@@ -3,8 +3,9 @@ using Mosaik.Networking.Frames;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// Tracks the frames that a consumer has not fully acknowledged, which it would miss if the connection closed. The transport acknowledges
-/// bytes, so frame lengths are stored, run-length encoded. The transport's buffer bounds their number.
+/// Tracks the frames that a consumer has not fully acknowledged, and would therefore miss if the connection closed. The transport
+/// acknowledges bytes rather than frames, so this class stores the frame lengths, run-length encoded. The transport's send buffer limits
+/// the number of frames.
 /// </summary>
 internal sealed class InFlightFrames
 {
@@ -29,7 +30,8 @@ internal sealed class InFlightFrames
     }
 
     /// <summary>
-    /// Removes the frames within the first <paramref name="acknowledged"/> bytes, and returns the number and payload bytes of the rest.
+    /// Removes the frames that lie within the first <paramref name="acknowledged"/> bytes of the stream. Returns the count and total
+    /// payload size of the remaining frames.
     /// </summary>
     public (long Count, long Bytes) Acknowledge(long acknowledged)
     {

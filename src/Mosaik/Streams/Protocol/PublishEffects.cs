@@ -3,8 +3,9 @@ using System.Buffers;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// The side effects of a publish, deferred until the lock is released: writers to wake, subscriptions to disconnect and misses to count.
-/// Waking does not allocate, because writers after the first are stored in a pooled array. Fill and run the struct once, and never copy it.
+/// The side effects of publishing a message, deferred until the producer's lock is released: writer loops to wake, subscriptions to
+/// disconnect and missed messages to count. To avoid allocations, the first writer is stored in a field and the others in a pooled array.
+/// Use each instance once, and never copy it.
 /// </summary>
 internal struct PublishEffects
 {
@@ -45,7 +46,10 @@ internal struct PublishEffects
         _wakeMore[_wakeMoreCount++] = backlog.Owner;
     }
 
-    /// <summary>Tries to have the sender write inline instead of waking the first writer. The caller must hold the producer's lock.</summary>
+    /// <summary>
+    /// Tries to let the publishing thread write the first backlog itself (inline), instead of waking that backlog's writer. The caller must
+    /// hold the producer's lock.
+    /// </summary>
     public void PreferInlineWrite(TimeSpan now) => _writesInline = _first?.TryBeginInlineWrite(now) == true;
 
     /// <summary>Records a subscription to disconnect.</summary>

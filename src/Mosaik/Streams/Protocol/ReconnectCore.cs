@@ -8,7 +8,9 @@ namespace Mosaik.Streams.Protocol;
 
 /// <summary>Describes a subscription's next connection attempt.</summary>
 /// <param name="Delay">How long to wait before the next attempt.</param>
-/// <param name="Terminated">Whether the channel terminates. A later attempt creates a new channel, which is listed once it connects.</param>
+/// <param name="Terminated">
+/// Whether the subscription's channel is terminated. If so, a new channel is created when a later attempt connects.
+/// </param>
 /// <param name="SyncFirst">Whether to sync catalogs first, because the producer does not know this node.</param>
 internal readonly record struct NextAttempt(TimeSpan Delay, bool Terminated, bool SyncFirst);
 
@@ -21,7 +23,7 @@ internal enum AttemptEnd
     /// <summary>The producer closed with an application code.</summary>
     ClosedByPeer,
 
-    /// <summary>The producer's StartStream named another network or stream, or a message could not be decoded.</summary>
+    /// <summary>The producer's handshake response named another network or stream, or a message could not be decoded.</summary>
     Refused,
 
     /// <summary>The measured round-trip time makes the producer ineligible. No attempt follows until it is eligible again.</summary>
@@ -33,11 +35,11 @@ internal enum AttemptEnd
 /// </summary>
 /// <remarks>
 /// <para>The cause of the last failure selects one of four schedules. Transient failures use the <i>normal</i> backoff. UnknownPeer (401)
-/// causes a catalog sync and one immediate attempt. NoCapacity (10509) uses the <i>capacity</i> schedule, which initially claims a freed
-/// slot within two seconds. Terminal causes use the <i>slow</i> schedule indefinitely, with one early attempt after a producer shuts down.
-/// A healthy connection resets the normal and slow schedules. A trigger, such as a change in the producer's peer entry, brings the next
-/// slow attempt forward to within 250 ms.</para> <para>The class performs no I/O and does not sleep: the caller supplies time and
-/// randomness. Call <see cref="OnEnded"/> after every attempt, optionally followed by <see cref="OnSyncFailed"/> or
+/// causes a catalog sync and one immediate attempt. NoCapacity (10509) uses the <i>capacity</i> schedule, which at first retries at least
+/// every two seconds. Persistent failures, such as a rejection, use the <i>slow</i> schedule indefinitely. A producer's shutdown does too,
+/// after one early attempt. A healthy connection resets the normal and slow schedules. After a trigger, such as a change in the producer's
+/// peer entry, the next slow attempt starts within 250 ms.</para> <para>The class performs no I/O and does not sleep: the caller supplies
+/// time and randomness. Call <see cref="OnEnded"/> after every attempt, optionally followed by <see cref="OnSyncFailed"/> or
 /// <see cref="OnBackoffFailed"/>, and <see cref="OnTriggered"/> while waiting.</para>
 /// </remarks>
 internal sealed class ReconnectCore
@@ -83,7 +85,8 @@ internal sealed class ReconnectCore
             return Slow();
         if (end == AttemptEnd.ClosedByPeer && code is { } reason)
         {
-            // Retry early, because an immediately recreated producer does not change its peer entry and so causes no trigger.
+            // Retry early in case the producer is recreated immediately. That would leave its peer entry unchanged, so nothing else would
+            // trigger an attempt.
             if (reason == CloseCode.GracefulShutdown && healthy)
                 return new NextAttempt(WithJitter(AfterShutdown, 0.25), Terminated: true, SyncFirst: false);
             if (reason == CloseCode.UnknownPeer && !unknownBefore)
@@ -104,7 +107,7 @@ internal sealed class ReconnectCore
     /// <summary>Treats the user's backoff as exhausted after it threw.</summary>
     public NextAttempt OnBackoffFailed() => Slow();
 
-    /// <summary>Resets the slow schedule after a change that may have resolved a terminal cause.</summary>
+    /// <summary>Resets the slow schedule after a change that may have resolved a persistent failure.</summary>
     /// <returns>The delay until the next attempt.</returns>
     public TimeSpan OnTriggered()
     {

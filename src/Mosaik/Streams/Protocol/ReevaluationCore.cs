@@ -5,10 +5,11 @@ namespace Mosaik.Streams.Protocol;
 
 /// <summary>Schedules the re-evaluation of access rules, so that each peer is evaluated only when its result may have changed.</summary>
 /// <remarks>
-/// <para>A peer becomes due immediately when it is updated (<see cref="Mark"/>), at most once per second when a round-trip time that the
-/// rules read changes (<see cref="OnRttChanged"/>), and when a ticket expires (at the time passed to <see cref="OnEvaluated"/>). A peer that was
-/// never evaluated is never due.</para> <para>The caller passes the time and runs the rules. Call <see cref="TryTakeDue"/> until it returns
-/// false, call <see cref="OnEvaluated"/> after each evaluation, and then wait until <see cref="NextDue"/>. Each call costs O(log n).</para>
+/// <para>A peer becomes due for re-evaluation in three cases. An update (<see cref="Mark"/>) makes it due immediately. A change of its
+/// round-trip time (<see cref="OnRttChanged"/>) makes it due at most once per second, provided that the rules read that time. A ticket's
+/// expiration makes it due at the time passed to <see cref="OnEvaluated"/>. A peer that was never evaluated is never due.</para> <para>The
+/// caller passes the current time and runs the rules. Call <see cref="TryTakeDue"/> until it returns false, call <see cref="OnEvaluated"/>
+/// after each evaluation, and then wait until <see cref="NextDue"/>. Each call costs O(log n).</para>
 /// </remarks>
 internal sealed class ReevaluationCore<TKey>
     where TKey : notnull

@@ -2,10 +2,10 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Streams.Protocol;
 
-/// <summary>Copies of one subscription's small frames, contiguous in a ring buffer. The producer's lock guards it.</summary>
+/// <summary>A ring buffer that holds copies of one subscription's small frames. Guarded by the producer's lock.</summary>
 /// <remarks>
-/// Moving a shared frame's cache lines to the writer's core and back costs more than copying a small frame. The writer also gets
-/// consecutive copies as contiguous memory.
+/// Copying a small frame is cheaper than sharing it, because sharing moves the frame's cache lines between the CPU cores of the sender and
+/// the writer. Consecutive copies can also be written as one contiguous block.
 /// </remarks>
 internal sealed class SmallFrameRing
 {
@@ -14,7 +14,7 @@ internal sealed class SmallFrameRing
 
     private byte[] _bytes = [];
 
-    // Positions in the sequence of all bytes. The writer reads those between _freed and _taken without the lock.
+    // Logical byte offsets, which IndexOf maps into the ring. The writer reads the bytes between _freed and _taken without the lock.
     private long _freed, _taken, _end;
 
     /// <summary>Appends a copy of a frame. Returns false if the frame is too large or the ring is full.</summary>
@@ -45,7 +45,7 @@ internal sealed class SmallFrameRing
         _taken += length;
     }
 
-    /// <summary>Reuses the memory of the frames that were taken.</summary>
+    /// <summary>Makes the memory of the taken frames available for reuse.</summary>
     public void Free() => _freed = _taken;
 
     /// <summary>Discards the frames that were not taken.</summary>
@@ -60,7 +60,7 @@ internal sealed class SmallFrameRing
         return (_bytes.AsMemory(start, first), _bytes.AsMemory(0, length - first));
     }
 
-    // A batch that is being written keeps the old array.
+    // Growing is safe during a write, because the batch being written still references the old array.
     private bool TryGrow()
     {
         if (_bytes.Length == MaxBytes)

@@ -20,8 +20,8 @@ internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stre
     public static ReadOnlySpan<byte> BackpressureMark => "keep\x01"u8;
 
     /// <summary>
-    /// A producer extension that follows <see cref="BackpressureMark"/>: the producer accepts empty frames, with which a slow consumer reports
-    /// that its application is still reading.
+    /// A producer extension that follows <see cref="BackpressureMark"/>: the producer accepts progress reports. These are empty frames that
+    /// a slow consumer sends to show that its application is still reading.
     /// </summary>
     public static ReadOnlySpan<byte> ProgressReportsMark => "took\x01"u8;
 
@@ -30,10 +30,10 @@ internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stre
     /// </summary>
     public static ReadOnlySpan<byte> AddressedMark => "addr\x01"u8;
 
-    /// <summary>Writes the 64 bytes.</summary>
+    /// <summary>Encodes the handshake without extensions.</summary>
     public byte[] Encode() => Encode(Network, Stream, []);
 
-    /// <summary>Writes the 64 bytes and an extension.</summary>
+    /// <summary>Encodes the two ids, followed by the extension bytes.</summary>
     public static byte[] Encode(NetworkId network, StreamId stream, ReadOnlySpan<byte> extension)
     {
         var bytes = new byte[Size + extension.Length];
@@ -52,7 +52,7 @@ internal readonly record struct StreamHandshake(NetworkId Network, StreamId Stre
         return true;
     }
 
-    /// <summary>Reads a handshake; false when it is shorter than its two ids.</summary>
+    /// <summary>Decodes a handshake. Returns false if the payload is too short to contain the two ids.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> payload, out StreamHandshake handshake)
     {
         if (payload.Length < Size)

@@ -5,7 +5,7 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Streams.Protocol;
 
 /// <summary>
-/// Encodes the block at the end of a producer's handshake that describes its message type
+/// Encodes the layout (schema) of a producer's message type, as a block at the end of the producer's handshake
 /// (docs/protocol/layouts.md#streams-broadcasts-and-caches).
 /// </summary>
 internal static class StreamLayout
@@ -17,7 +17,7 @@ internal static class StreamLayout
 
     private static ReadOnlySpan<byte> CompressedMark => "type\x02"u8;
 
-    /// <summary>The block; null if the layout does not fit even when it is compressed.</summary>
+    /// <summary>Encodes a layout block. Returns null if the layout does not fit even when it is compressed.</summary>
     public static byte[]? Encode(Layout layout)
     {
         var bytes = layout.Encoded.Span;
@@ -29,7 +29,10 @@ internal static class StreamLayout
             : null;
     }
 
-    /// <summary>The layout at the start of the bytes; null if there is none that this release can read.</summary>
+    /// <summary>
+    /// Decodes the layout block at the start of <paramref name="extension"/>. Returns null if the block is missing or this release cannot
+    /// read it.
+    /// </summary>
     public static Layout? Decode(ReadOnlySpan<byte> extension)
     {
         var isCompressed = StreamHandshake.TryTake(ref extension, CompressedMark);

@@ -6,8 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver.Sharing;
 
 /// <summary>
-/// A connection that multiplexes links, one per stream, which either side may open (docs/protocol/links.md#shared-connections). It closes
-/// after a period without links, or when the last link that has received data times out. Thread-safe.
+/// A connection that multiplexes links, one link per stream (docs/protocol/links.md#shared-connections). Either side may open a link. The
+/// connection closes after a period without links, or when a link times out and none of the remaining links has ever received data.
+/// Thread-safe.
 /// </summary>
 internal sealed class SharedConnection
 {
@@ -15,8 +16,8 @@ internal sealed class SharedConnection
     internal const int MaxLinks = 8192;
 
     /// <summary>
-    /// The number of inbound streams allowed in addition to admitted links. Further streams wait at the peer, before their handshake
-    /// timeout starts.
+    /// The number of inbound streams that may be in the link handshake, in addition to the admitted links. Further streams are held back at
+    /// the peer by the stream limit, so their handshake timeout does not start yet.
     /// </summary>
     internal const int MaxHandshakes = 512;
 
@@ -26,7 +27,8 @@ internal sealed class SharedConnection
 
     private static readonly TimeSpan OpenDeadline = TimeSpan.FromSeconds(10);
 
-    // Bytes that a process sent before it exited may be read this long after its port is reported closed.
+    // Data that the peer sent before it exited may be read up to this long after its port is reported closed. Such data does not prove that
+    // the peer is alive.
     private static readonly TimeSpan ReadLag = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
@@ -52,7 +54,7 @@ internal sealed class SharedConnection
     /// <summary>Raised when <see cref="IsPortClosed"/> becomes true. Handlers must not block.</summary>
     public event EventHandler? PortClosed;
 
-    /// <summary>Whether the peer's host has reported that its port is closed, and the peer has been silent since.</summary>
+    /// <summary>Whether the peer's host has reported that the peer's UDP port is closed, and no data has been received since.</summary>
     public bool IsPortClosed => Volatile.Read(ref _portClosedAt) is not 0 and var closedAt && Context.TimeProvider.GetElapsedTime(closedAt, LastReceivedAt) < ReadLag;
 
     public LinkContext Context { get; }
@@ -144,7 +146,8 @@ internal sealed class SharedConnection
             _links.Remove(link.Id);
             _admitted.Remove(link);
 
-            // Links that have received data apply their own timeouts. Once none is left, reconnecting reaches the peer sooner than waiting.
+            // A link that has received data detects a dead peer with its own timeout. If no such link remains after a timeout, close the
+            // connection, because reconnecting reaches the peer sooner than waiting does.
             isSilent = !info.IsRemote && info.Code == LinkProtocol.TimeoutCode && !_links.Values.Any(static other => other.HasReceivedData);
             StartIdleTimerIfUnused();
         }
@@ -167,7 +170,7 @@ internal sealed class SharedConnection
         lock (_lock)
             _links.Add(link.Id, link);
         if (Connection.CloseInfo is { } ended)
-            link.OnConnectionClosed(ended); // the other links may already have been notified of the close
+            link.OnConnectionClosed(ended); // CloseAllLinks may have run before this link was added
         return link;
     }
 
@@ -186,7 +189,8 @@ internal sealed class SharedConnection
         }
     }
 
-    // Only links that the handler accepted raise the limit, so an unauthorized peer gets no more streams than on any other connection.
+    // Raises the stream limit as links are admitted. Only links that the handler accepted count, so an unauthorized peer stays at the
+    // initial limit.
     private void Admit(StreamConnection link)
     {
         int streamLimit;

@@ -17,7 +17,10 @@ namespace Mosaik.Networking.Driver.Sharing;
 internal sealed class SharedConnections(
     LocalNode node, WireProtocol connectionProtocol, WireProtocol linkProtocol, IProtocolHandler handler, TimeSpan idleTimeout) : IProtocolHandler
 {
-    /// <summary>Callers do not join an older attempt, because its retransmissions have backed off and its addresses may be incomplete.</summary>
+    /// <summary>
+    /// A caller shares a pending connection attempt only if the attempt is younger than this. An older attempt retransmits less often, and
+    /// may lack addresses that were learned since.
+    /// </summary>
     private static readonly TimeSpan MaxJoinableDialAge = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
@@ -43,7 +46,8 @@ internal sealed class SharedConnections(
     /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
-        // Register the connection only when its first link arrives. Until then, the peer may drop it in favor of one that this node opened.
+        // Register the connection only when its first link arrives. Until then, the peer may still close it and use a connection that this
+        // node opened instead.
         var shared = new SharedConnection(node.Links, linkProtocol, inbound.Connection, idleTimeout);
         await RunAsync(shared, () =>
         {
@@ -163,8 +167,9 @@ internal sealed class SharedConnections(
     }
 
     /// <summary>
-    /// Selects the connection for a new link. After a simultaneous open, both sides prefer the connection opened by the lower id, so the
-    /// other becomes idle. A connection that has been silent since a newer one was created is skipped, because its process may have exited.
+    /// Selects the connection for a new link. If both nodes connected simultaneously, both prefer the connection opened by the node with
+    /// the lower id, so the other connection becomes idle. A connection is skipped if it has received nothing since a newer connection was
+    /// created, because the peer may have restarted.
     /// </summary>
     private SharedConnection? SelectConnection(PeerId peer)
     {

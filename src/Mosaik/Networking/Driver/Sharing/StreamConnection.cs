@@ -8,8 +8,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Networking.Driver.Sharing;
 
 /// <summary>
-/// Presents one stream of a <see cref="SharedConnection"/> to a link as a single-stream connection with its own close code and keying
-/// material (docs/protocol/links.md#shared-connections).
+/// Adapts one stream of a <see cref="SharedConnection"/> so that a link can use it like a dedicated connection, with its own close code and
+/// keying material (docs/protocol/links.md#shared-connections).
 /// </summary>
 /// <remarks>A close by the peer is detected only during a read or write.</remarks>
 internal sealed class StreamConnection(SharedConnection shared, ITransportStream stream, bool isDialler) : ITransportConnection, ITransportStream

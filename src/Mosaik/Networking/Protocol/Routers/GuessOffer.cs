@@ -8,7 +8,7 @@ namespace Mosaik.Networking.Protocol.Routers;
 /// probes for them. The two offers determine the roles (docs/protocol/routers.md#port-guessing).
 /// </summary>
 /// <param name="Observation">The sender's external IPv4 address and NAT behavior.</param>
-/// <param name="Round">In the client's offer, the number of its failed attempts with this peer.</param>
+/// <param name="Round">In the client's offer, the number of earlier attempts with this peer that have failed.</param>
 internal sealed record GuessOffer(NatObservation Observation, byte Round)
 {
     /// <summary>The encoded length in bytes.</summary>
@@ -17,7 +17,7 @@ internal sealed record GuessOffer(NatObservation Observation, byte Round)
     /// <summary>The number of ports that the opening side opens.</summary>
     public const int Ports = 256;
 
-    /// <summary>The maximum number of guesses by the other side. All of them miss in one of 3,500 attempts.</summary>
+    /// <summary>The maximum number of ports that the probing side tries. The probability that all guesses miss is 1 in 3,500.</summary>
     public const int Guesses = 2048;
 
     private const int FirstPort = 1024, PortCount = IPEndPoint.MaxPort + 1 - FirstPort;
@@ -50,8 +50,8 @@ internal sealed record GuessOffer(NatObservation Observation, byte Round)
     public byte[] Write() => [(byte)Observation.Behavior, Round, .. Observation.Address.Address.GetAddressBytes(), (byte)(Observation.Address.Port >> 8), (byte)Observation.Address.Port];
 
     /// <summary>
-    /// Returns the target of the nth guess at the offer's sender. Guesses are evenly spaced from the sender's known port: this is as good
-    /// as random against random port allocation, and succeeds early against sequential allocation.
+    /// Returns the address to probe for the nth guess. The guessed ports are evenly spaced, starting from the port in this offer. If the
+    /// NAT allocates ports randomly, this works as well as random guessing. If it allocates them sequentially, an early guess succeeds.
     /// </summary>
     public IPEndPoint Guess(int number) =>
         new(Observation.Address.Address, FirstPort + ((Observation.Address.Port + PortCount - FirstPort + ((number + 1) * (PortCount / Guesses))) % PortCount));

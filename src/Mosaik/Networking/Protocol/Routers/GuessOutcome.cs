@@ -12,6 +12,6 @@ internal enum GuessOutcome
     /// <summary>The peer does not participate, or guessing cannot help with this combination of NAT types.</summary>
     Declined,
 
-    /// <summary>The peer is in another attempt, or in the cooldown after one.</summary>
+    /// <summary>The peer is busy with another attempt, or is in the cooldown period that follows an attempt.</summary>
     Busy,
 }

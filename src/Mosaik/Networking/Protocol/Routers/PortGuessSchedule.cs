@@ -43,8 +43,8 @@ internal sealed class PortGuessSchedule(PeerId self)
     }
 
     /// <summary>
-    /// Tries to accept a peer's attempt. On success, the caller must call <see cref="End"/>. If both sides start simultaneously, the
-    /// greater id accepts.
+    /// Tries to accept a peer's attempt. On success, the caller must call <see cref="End"/>. If both nodes start an attempt simultaneously,
+    /// the node with the greater id accepts.
     /// </summary>
     public bool TryAccept(TimeSpan now, PeerId peer)
     {

@@ -20,7 +20,7 @@ internal sealed class PortMappingCore
 
     public static readonly TimeSpan MaxDelay = TimeSpan.FromMinutes(30);
 
-    /// <summary>A shorter mapping is rejected, because it would need too many renewals.</summary>
+    /// <summary>The minimum lifetime of a granted mapping. A shorter lifetime would need too many renewals.</summary>
     private static readonly TimeSpan MinLifetime = TimeSpan.FromSeconds(10);
 
     private const int DatagramTries = 3;
@@ -151,7 +151,7 @@ internal sealed class PortMappingCore
             return;
         }
 
-        // The other protocols would return the same address.
+        // The router is not the outermost NAT. Do not try the other protocols, because they would return the same address.
         Fail(now, $"{_grantedBy.Name}: the router's external address is {external.Address}, but peers see this node at {Target.ObservedAddress}");
         BeginRelease();
     }
@@ -166,7 +166,8 @@ internal sealed class PortMappingCore
             return;
         }
 
-        // Do not release the mapping later: an expired UPnP port may belong to another host by the time this node stops.
+        // Forget the old mapping instead of releasing it at shutdown. By then it may have expired, and a UPnP release could delete another
+        // host's mapping of that port.
         _grantedBy = null;
         Fail(now, string.Join("; ", _refusals));
     }

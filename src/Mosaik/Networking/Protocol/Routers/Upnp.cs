@@ -33,7 +33,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     private MappingTarget _target = null!;    // set by BeginMapping
     private Uri _description = null!;       // set before Stage.Describing
     private Queue<Service> _services = [];  // the head is the service being tried
-    private (Service By, int Port)? _granted;
+    private (Service Service, int Port)? _granted;
     private Stage _stage;
     private uint _lifetimeSeconds;
     private int _port;
@@ -64,10 +64,10 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
             "AddPortMapping",
             $"{MappingKeyXml(_port)}<NewInternalPort>{_target.InternalEndPoint.Port}</NewInternalPort><NewInternalClient>{_target.InternalEndPoint.Address}</NewInternalClient>"
             + $"<NewEnabled>1</NewEnabled><NewPortMappingDescription>Mosaik</NewPortMappingDescription><NewLeaseDuration>{_lifetimeSeconds}</NewLeaseDuration>"),
-        _ => Call(_granted!.Value.By, "DeletePortMapping", MappingKeyXml(_granted.Value.Port)), // only a granted mapping is released
+        _ => Call(_granted!.Value.Service, "DeletePortMapping", MappingKeyXml(_granted.Value.Port)), // only a granted mapping is released
     };
 
-    /// <summary>A renewal also starts with a search, because a restarted router may listen on another port.</summary>
+    /// <summary>Starts the SSDP search. A renewal also searches again, because a restarted router may listen on another port.</summary>
     public override void BeginMapping(MappingTarget target, uint lifetimeSeconds) =>
         (_target, _lifetimeSeconds, _stage, _port, _portsTried) = (target, lifetimeSeconds, Stage.Searching, _granted?.Port ?? target.InternalEndPoint.Port, 0);
 
@@ -118,7 +118,10 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
         return _services.Count > 0 ? GoTo(Stage.QueryingAddress) : new MappingStep.Refused("the router offers no port mapping service");
     }
 
-    /// <summary>Skips services without the public address, because a router lists one service for each uplink type that it supports.</summary>
+    /// <summary>
+    /// Handles a service's external address. A router lists one service for each uplink type that it supports, so a service is skipped
+    /// unless it reports this node's public address.
+    /// </summary>
     private MappingStep OnAddress(string xml)
     {
         if (IPAddress.TryParse(UpnpText.Value(xml, "NewExternalIPAddress"), out var address) && address.Equals(_target.ObservedAddress))

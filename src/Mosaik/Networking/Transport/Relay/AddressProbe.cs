@@ -21,7 +21,9 @@ internal sealed class AddressProbe(TransportOptions options)
 
     private static readonly TimeSpan QuicTimeout = TimeSpan.FromSeconds(3);
 
-    /// <summary>The delay after a failed QUIC query, because a handshake costs a relay more than STUN does.</summary>
+    /// <summary>
+    /// The minimum time before a failed QUIC query is retried, because a QUIC handshake costs the relay more than a STUN request.
+    /// </summary>
     private static readonly TimeSpan QuicRetryDelay = TimeSpan.FromSeconds(20);
 
     private readonly Lock _lock = new();
@@ -92,7 +94,7 @@ internal sealed class AddressProbe(TransportOptions options)
             return null;
         using var timeout = new CancellationTokenSource(QuicTimeout, clock);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stop);
-        (IPEndPoint? Seen, string? Failure) answer;
+        (IPEndPoint? Observed, string? Failure) answer;
         try
         {
             answer = await QuicAddressClient.QueryAsync(endpoint, new IPEndPoint(address, port), host, clock, null, linked.Token).ConfigureAwait(false);
@@ -105,7 +107,7 @@ internal sealed class AddressProbe(TransportOptions options)
         _quicFailedAt = answer.Failure is null ? null : clock.GetTimestamp();
         if (answer.Failure is not null)
             RelayLog.NoAddress(logger, host, port, answer.Failure);
-        return answer.Seen;
+        return answer.Observed;
     }
 
     /// <summary>Resolves a host name. Prefers IPv4, because that is where NAT is used.</summary>

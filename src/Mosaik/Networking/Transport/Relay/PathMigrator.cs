@@ -10,8 +10,8 @@ namespace Mosaik.Networking.Transport.Relay;
 
 /// <summary>
 /// Migrates an outbound connection to the best available path: from a relay to a direct address that responds, and away from an
-/// unresponsive path. Both sides migrate together, transparently to the connection's users. A multipath connection does most of this
-/// itself, so this class only supplies it with addresses that are known from the catalog.
+/// unresponsive path. Both sides migrate together, transparently to the connection's users. A multipath QUIC connection mostly selects its
+/// own paths, so in that case this class only supplies the peer's addresses from the catalog.
 /// </summary>
 /// <param name="connection">The connection.</param>
 /// <param name="peer">The remote peer.</param>
@@ -33,7 +33,10 @@ internal sealed class PathMigrator(
     /// <summary>The interval at which a relayed connection checks for new addresses.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>Hole punching through two NATs gets this time plus three round trips, up to three times this value in total.</summary>
+    /// <summary>
+    /// The base time allowed for hole punching through two NATs before <see cref="StillRelayed"/> is called. Three round-trip times are
+    /// added, and the total is capped at three times the base time.
+    /// </summary>
     private static readonly TimeSpan ProbingTime = TimeSpan.FromMilliseconds(200);
 
     private readonly MigrationSchedule _schedule = new();

@@ -6,8 +6,8 @@ namespace Mosaik.Networking.Transport.Relay;
 
 /// <summary>Delivers relayed datagrams to QUIC as if its first socket had received them.</summary>
 /// <remarks>
-/// Relays and sockets call on their own threads. QUIC supports this, as it does for multiple sockets: a concurrent caller adds its
-/// datagrams to a queue.
+/// Relay connections and UDP sockets deliver datagrams on different threads. QUIC handles this in the same way as multiple sockets: if
+/// another delivery is in progress, the datagrams are queued.
 /// </remarks>
 internal sealed class RelayInbox
 {

@@ -16,7 +16,7 @@ internal sealed class RelayNetwork(TransportOptions options) : IRelayNetwork
         {
             Relay = new Uri(url),
             IdentitySeed = identity.Seed,
-            AccessToken = options.Relay.Urls.Contains(url, StringComparer.Ordinal) ? options.RelayToken : null, // never sent to a relay that only a peer names
+            AccessToken = options.Relay.Urls.Contains(url, StringComparer.Ordinal) ? options.RelayToken : null, // the token is sent only to configured relays
             TimeProvider = options.TimeProvider,
             Scheduler = options.Scheduler,
             Random = options.Random,

@@ -71,8 +71,8 @@ internal sealed class RelayPaths : IAsyncDisposable
     public Action? Connected { get; set; }
 
     /// <summary>
-    /// The relays to query for this node's observed address: those that support STUN or, if none does, the home relay over QUIC, which
-    /// costs the relay a handshake.
+    /// The relays to query for this node's observed address. Relays that support STUN are preferred. If there are none, the home relay is
+    /// queried over QUIC, which costs the relay a handshake.
     /// </summary>
     public IReadOnlyList<(string Host, int Port, bool IsQuic)> AddressServers
     {
@@ -98,8 +98,9 @@ internal sealed class RelayPaths : IAsyncDisposable
     public void Start() => _loop = _options.Scheduler.Start(RunAsync);
 
     /// <summary>
-    /// Returns the relayed paths to a peer, its published relays first, or none if it publishes no relay. If the peer uses one of this
-    /// node's configured relays, this node's home relays are added, because the peer may have failed over to them.
+    /// Returns the relayed paths to a peer, starting with the relays that the peer publishes. The list is empty if the peer publishes no
+    /// relay. If the peer uses one of this node's configured relays, this node's home relays are appended, because the peer may have failed
+    /// over to them.
     /// </summary>
     public IReadOnlyList<RelayEndPoint> PathsTo(PeerId peer, IEnumerable<string> peerRelays)
     {

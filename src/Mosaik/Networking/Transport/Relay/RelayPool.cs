@@ -3,7 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking.Transport.Relay;
 
 /// <summary>
-/// A node's relay connections. Connections to home relays stay open. Others are opened on demand and closed after a minute without use.
+/// A node's relay connections. Connections to the home relays, through which peers reach this node, stay open. Other connections are opened
+/// on demand and closed after a minute without use.
 /// </summary>
 /// <remarks>The caller passes the time. Not thread-safe: the owner must lock.</remarks>
 /// <param name="network">Opens connections.</param>
@@ -11,10 +12,12 @@ namespace Mosaik.Networking.Transport.Relay;
 /// <param name="createListener">Creates the listener for a relay.</param>
 internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<string, IRelayListener> createListener)
 {
-    /// <summary>The limit on connections to other than home relays. It is needed because peers can publish any number of relays.</summary>
+    /// <summary>
+    /// The maximum number of connections to non-home relays. A limit is needed because peers can publish any number of relays.
+    /// </summary>
     internal const int MaxNonHomeRelays = 32;
 
-    /// <summary>The idle timeout of a connection to other than a home relay.</summary>
+    /// <summary>The idle timeout of a connection to a non-home relay.</summary>
     internal static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(60);
 
     /// <summary>The idle time after which a full pool may evict a connection. Active QUIC connections send at least every 5 s.</summary>

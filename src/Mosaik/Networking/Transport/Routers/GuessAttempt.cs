@@ -100,7 +100,10 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
             found(hit.From);
     }
 
-    /// <summary>Derives a probe from the TLS exporter, so only the two peers know it and one kind reveals nothing about another.</summary>
+    /// <summary>
+    /// Derives a probe's bytes from the TLS exporter. Only the two peers can compute them, and observing one kind of probe does not reveal
+    /// the other kinds.
+    /// </summary>
     private static byte[] CreateProbe(QuicConnection connection, PunchProbe kind)
     {
         var probe = new byte[ProbeLength];

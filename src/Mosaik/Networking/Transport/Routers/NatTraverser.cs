@@ -35,7 +35,7 @@ internal sealed class NatTraverser : IAsyncDisposable
         (_transport, _changed) = (transport, changed);
         _tasks = new TaskSet(options.Scheduler);
         _finder = new AddressFinder(() => transport.AuthenticatedTransport, () => transport.DirectPeers(), transport.QueryRelaysAsync, options.TimeProvider, options.Scheduler);
-        // Sockets from a custom factory are not this host's sockets, so they cannot be mapped.
+        // Sockets from a custom factory are not operating system sockets, so the router cannot map a port to them.
         if (options is { PortMapping: true, SocketFactory: null })
             _mapper = new PortMapper(options, FindMappingTarget, Publish, logger);
         if (options.PortGuessing)
@@ -92,7 +92,7 @@ internal sealed class NatTraverser : IAsyncDisposable
 
     private static bool IsIpv4(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork;
 
-    private void OnAnswers(IReadOnlyList<(IPEndPoint Seen, IPAddress? Asked)> answers)
+    private void OnAnswers(IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)> answers)
     {
         var observation = NatObservation.Of(answers, _transport.LocalAddresses, _mapper?.Mapped);
         Volatile.Write(ref _observation, observation);

@@ -9,8 +9,8 @@ using Mosaik.Quic;
 namespace Mosaik.Networking.Transport.Routers;
 
 /// <summary>
-/// Negotiates port guessing attempts with peers whose connections remain relayed (docs/protocol/routers.md#port-guessing). A path that is
-/// found serves all connections to that peer.
+/// Negotiates port guessing, a technique for traversing a symmetric NAT, with peers whose connections remain relayed
+/// (docs/protocol/routers.md#port-guessing). Once a direct path is found, all connections to that peer use it.
 /// </summary>
 /// <remarks>Thread-safe.</remarks>
 /// <param name="endpoint">The QUIC endpoint that connects and sends guesses.</param>
@@ -131,7 +131,7 @@ internal sealed class PortGuesser(
         }
         catch (Exception e) when (e is QuicException or OperationCanceledException or ObjectDisposedException)
         {
-            // The peer does not support the protocol, closed the connection or timed out. The outcome depends on the progress made.
+            // The peer does not support the protocol, closed the connection or timed out. The finally block determines the outcome.
         }
         finally
         {

@@ -63,8 +63,8 @@ internal sealed class PortMapper(TransportOptions options, Func<IPAddress, Mappi
     }
 
     /// <summary>
-    /// Returns the core for the node's current network. A previous router's mapping is left to expire, because the new router may have the
-    /// same address.
+    /// Returns the mapping state machine for the node's current network. After a network change, the old mapping is left to expire, because
+    /// a release request could reach a new router that has the old router's address.
     /// </summary>
     private PortMappingCore? UpdateCore(PortMappingCore? core)
     {

@@ -45,8 +45,8 @@ internal sealed class RouterClient(PortMappingCore core, TimeProvider clock, Fun
         _socket ??= new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
         if (!_socket.IsBound)
         {
-            // Routers require requests to come from the address being mapped. Without this option, the OS would pick the multicast
-            // interface.
+            // Routers require requests to come from the address being mapped. Without this option, the OS could send multicast requests
+            // from another interface.
             _socket.SetSocketOption(SocketOptionLevel.IP, SocketOptionName.MulticastInterface, core.Target.InternalEndPoint.Address.GetAddressBytes());
             _socket.Bind(new IPEndPoint(core.Target.InternalEndPoint.Address, 0));
         }

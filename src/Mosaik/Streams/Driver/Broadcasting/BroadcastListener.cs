@@ -76,7 +76,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDis
     /// <inheritdoc/>
     public IDatumCodec<Speech<T>> CodecOf(PeerId producer)
     {
-        _participants.OnListed(producer); // the consumer calls this once per incarnation of a peer
+        _participants.OnListed(producer); // called once when a peer appears, and again if it restarts
         return new Decoder(this, producer, _codec);
     }
 
@@ -96,7 +96,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDis
         return _consumer.DisposeAsync();
     }
 
-    /// <summary>Decodes a message and never fails: an undecodable message keeps its position in the queue as a gap.</summary>
+    /// <summary>Decodes a message without throwing. An undecodable message is still queued, and is reported to the reader as a gap.</summary>
     private Speech<T> Decode(PeerId from, IDatumCodec<T> codec, ReadOnlySpan<byte> message)
     {
         if (!BroadcastHeader.TryRead(ref message, out var header))
@@ -118,7 +118,7 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDis
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            LogUndecodable(from, $"the codec failed with {error.GetType().Name}: {error.Message}"); // user code should return false instead
+            LogUndecodable(from, $"the codec failed with {error.GetType().Name}: {error.Message}"); // a codec should return false instead of throwing
         }
 
         return envelope;

@@ -4,8 +4,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>
-/// Distinguishes "no listener yet" from "no peer": compares the peers that list a broadcast in the catalog with those that have connected
-/// (docs/protocol/streams.md#joining-and-leaving). It holds one entry per such peer. Thread-safe.
+/// Tracks which of the peers that advertise a broadcast in the catalog have connected to this node
+/// (docs/protocol/streams.md#joining-and-leaving). This lets a node without listeners determine whether it is alone or its peers are still
+/// connecting. There is one entry per advertising peer. Thread-safe.
 /// </summary>
 internal sealed class BroadcastParticipants(StreamContext context, StreamId stream, PeerRules rules)
 {
@@ -15,7 +16,9 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     /// <summary>The end of the join period, during which the node may not have discovered the other participants yet.</summary>
     public TimeSpan JoinDeadline { get; } = context.Now + InitialSyncTracker.ResponseTimeout;
 
-    /// <summary>Whether the node has seed nodes or searches for peers, and may still receive its first catalog.</summary>
+    /// <summary>
+    /// Whether the node is still waiting for its first catalog, from a seed node or a discovered peer. Always false after the join period.
+    /// </summary>
     public bool AwaitsFirstContact => context.Now < JoinDeadline && Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
 
     /// <summary>Whether the node has seed nodes and has reached none of them.</summary>
@@ -23,7 +26,7 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
 
     private InitialSyncTracker Contacts => context.Discovery.Driver.Contacts;
 
-    /// <summary>Called when a peer starts to list the broadcast, or restarts.</summary>
+    /// <summary>Called when a peer starts to advertise the broadcast, or restarts.</summary>
     public void OnListed(PeerId peer)
     {
         var listed = Listed().ToHashSet();
@@ -58,13 +61,16 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
         }
     }
 
-    /// <summary>The peers that have listed the broadcast for a short time and have not connected yet.</summary>
+    /// <summary>Returns the peers that have only recently advertised the broadcast and are still expected to connect.</summary>
     public List<PeerId> Expected() => FindDisconnected(entry => !entry.HasConnected && context.Now < entry.ExpectedUntil);
 
-    /// <summary>The peers that list the broadcast and have never connected.</summary>
+    /// <summary>Returns the peers that advertise the broadcast and have never connected.</summary>
     public List<PeerId> NeverConnected() => FindDisconnected(static entry => !entry.HasConnected);
 
-    /// <summary>The peers that list the broadcast, are not connected and have not left. They have crashed or are partitioned.</summary>
+    /// <summary>
+    /// Returns the peers that advertise the broadcast but are disconnected without having left gracefully. They have crashed or are
+    /// partitioned.
+    /// </summary>
     public List<PeerId> Unreachable() => FindDisconnected(entry => !entry.HasLeft && (entry.HasConnected || context.Now >= entry.ExpectedUntil));
 
     private IEnumerable<PeerId> Listed() => context.Discovery.Catalog.PeersOf(stream).Select(static peer => peer.Id);

@@ -11,7 +11,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>The sending half of a broadcast. It wraps a producer and adds a sequence number to each message.</summary>
-/// <remarks>Lock order: this lock, then the producer's lock. The producer never calls the framing while it holds its lock.</remarks>
+/// <remarks>
+/// Lock order: this class's lock, then the producer's lock. The producer never calls <see cref="IConnectionFraming"/> methods while it
+/// holds its lock.
+/// </remarks>
 internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[]>, ILayoutSource
 {
     private readonly Lock _lock = new();
@@ -67,7 +70,9 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
         }
     }
 
-    /// <summary>Sends to some peers, to the subscribers of some topics, or to all nodes if both are null.</summary>
+    /// <summary>
+    /// Sends a message to <paramref name="peers"/>, to the subscribers of <paramref name="topics"/>, or to all nodes if both are null.
+    /// </summary>
     /// <remarks>The wait cannot be cancelled, because listeners on earlier releases would see a skipped sequence number as a gap.</remarks>
     public ValueTask SendAsync(T datum, PeerId[]? peers, Topic[]? topics)
     {
@@ -107,7 +112,10 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
         return true;
     }
 
-    /// <summary>Frees the larger replay buffer of the join period, even if nothing more is sent.</summary>
+    /// <summary>
+    /// Trims the replay buffer, which may grow larger while the node is joining. A timer calls this method, so the memory is freed even if
+    /// nothing more is sent.
+    /// </summary>
     private void OnJoined()
     {
         lock (_lock)

@@ -5,8 +5,8 @@ using Mosaik.Streams.Protocol.Broadcasting;
 namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>
-/// The node's failure detector for everything that is built on broadcasts (docs/protocol/streams.md#failure-detection). It samples the
-/// byte counters of all their connections, so traffic on any of them shows that a peer is alive. Thread-safe.
+/// The failure detector that all of a node's broadcast-based components share (docs/protocol/streams.md#failure-detection). It samples the
+/// byte counters of all broadcast connections, so traffic on any connection shows that the peer is alive. Thread-safe.
 /// </summary>
 /// <remarks>The detector has no timer and sends nothing while no caller waits for a peer.</remarks>
 internal sealed class FailureDetector(StreamContext context)
@@ -67,8 +67,8 @@ internal sealed class FailureDetector(StreamContext context)
         public Action? Probe => probe;
 
         /// <summary>
-        /// Returns the bytes received or acknowledged since the previous call. A transport that does not count acknowledgements is assumed
-        /// to be alive until it closes.
+        /// Returns the number of bytes received or acknowledged since the previous call. If the transport does not count acknowledgements,
+        /// the result is at least 1, so the peer appears alive until the link closes.
         /// </summary>
         public long TakeBytes()
         {

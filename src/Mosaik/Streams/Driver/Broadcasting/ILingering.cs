@@ -16,6 +16,6 @@ internal interface ILingering
     /// <summary>Stops lingering, and logs a warning if messages were not delivered.</summary>
     void End();
 
-    /// <summary>Closes the producer, so that the name can be used again.</summary>
+    /// <summary>Closes the broadcast's producer, so that the broadcast name can be used again.</summary>
     void Release();
 }

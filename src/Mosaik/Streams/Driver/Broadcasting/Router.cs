@@ -7,15 +7,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Driver.Broadcasting;
 
 /// <summary>
-/// Owns the connections of one broadcast: selects the recipients of a message, exchanges subscriptions and leases, and registers the
-/// connections with the failure detector. Thread-safe.
+/// Manages the connections of one broadcast. It selects each message's recipients, exchanges topic subscriptions and leases, and registers
+/// the connections with the failure detector. A lease is a period during which a sender may rely on its copy of a peer's subscriptions.
+/// Thread-safe.
 /// </summary>
 /// <remarks>Lock order: the broadcast sender's lock, then this lock.</remarks>
 internal sealed class Router
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How long a node renews its leases after its last message to a topic.</summary>
+    /// <summary>How long this node keeps renewing its leases after it last published to a topic.</summary>
     private static readonly TimeSpan ActiveTime = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
@@ -63,7 +64,10 @@ internal sealed class Router
         }
     }
 
-    /// <summary>Returns the backlogs of the given peers, and of nodes on earlier releases, which must receive every message.</summary>
+    /// <summary>
+    /// Returns the send queues (backlogs) of the given peers. Nodes that run earlier releases are always included, because they must
+    /// receive every message.
+    /// </summary>
     public List<Backlog> RecipientsOf(PeerId[] peers)
     {
         List<Backlog> recipients = [];
@@ -82,7 +86,10 @@ internal sealed class Router
     /// <summary>Returns the backlogs of the peers that may subscribe to one of the topics.</summary>
     public List<Backlog> RecipientsOf(ReadOnlySpan<Topic> topics) => Select(topics, static outlet => outlet.Backlog);
 
-    /// <summary>The connected peers that may subscribe to the topic, and whether their last known subscriptions include it.</summary>
+    /// <summary>
+    /// Returns the connected peers that may subscribe to the topic. <c>IsLikely</c> is true if a peer's last known subscriptions include
+    /// the topic.
+    /// </summary>
     public List<(PeerId Peer, bool IsLikely)> SubscribersOf(Topic topic) =>
         Select([topic], outlet => (outlet.Link.RemoteId, outlet.Route.WasSubscribed([topic])));
 
@@ -116,7 +123,7 @@ internal sealed class Router
         return inlet;
     }
 
-    /// <summary>Handles a control message. Unknown ones are ignored, so that later releases can add kinds.</summary>
+    /// <summary>Handles a control message. Unknown message kinds are ignored, so that later releases can add more.</summary>
     public void OnMessage(Outlet outlet, ReadOnlySpan<byte> bytes)
     {
         if (_subscriber is null || !outlet.IsAddressable || ControlMessage.Decode(bytes) is not { Kind: not ControlKind.Probe } message)

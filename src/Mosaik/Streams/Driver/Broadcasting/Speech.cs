@@ -4,9 +4,12 @@ using Mosaik.Streams.Protocol.Broadcasting;
 
 namespace Mosaik.Streams.Driver.Broadcasting;
 
-/// <summary>An item in a broadcast listener's queue: a received message, a loss marker or a disconnect marker.</summary>
+/// <summary>
+/// An item in a broadcast listener's queue: a received message, a loss marker or a disconnect marker. The type's name appears in trace span
+/// names, so renaming it is a visible change.
+/// </summary>
 /// <param name="From">The sender.</param>
-/// <param name="Header">The message's header. Null for a marker, including one for an unreadable header.</param>
+/// <param name="Header">The message's header. Null for a marker. A message whose header is unreadable becomes a loss marker.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Speech<T>(PeerId From, BroadcastHeader? Header)
 {

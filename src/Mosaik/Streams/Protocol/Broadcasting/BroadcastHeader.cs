@@ -9,20 +9,23 @@ internal enum BroadcastFrameKind : byte
     /// <summary>A new message follows the header.</summary>
     Datum = 0,
 
-    /// <summary>The first frame of a connection. It refers to the last message that will not be replayed.</summary>
+    /// <summary>The first frame of a connection. It carries the sequence number of the newest message that can no longer be replayed.</summary>
     Opening = 1,
 
-    /// <summary>A message that was sent before the connection opened follows the header.</summary>
+    /// <summary>A replayed message follows the header. It was originally sent before the connection opened.</summary>
     Replay = 2,
 
-    /// <summary>The last frame of a sender that closes gracefully. It refers to the sender's last message.</summary>
+    /// <summary>
+    /// The last frame from a sender that closes gracefully. It carries the sequence number of the sender's last message, or 0 if the
+    /// listener is known to have missed nothing.
+    /// </summary>
     Departure = 3,
 }
 
 /// <summary>The header of each broadcast frame (docs/protocol/streams.md#broadcasts).</summary>
 /// <param name="Kind">The kind of frame.</param>
 /// <param name="Sequence">The message's sequence number. Each sender starts at 1.</param>
-/// <param name="Age">For Opening and Replay: the time since that message was sent.</param>
+/// <param name="Age">For Opening and Replay: the time since the message with this sequence number was sent.</param>
 /// <param name="Session">For Opening: distinguishes this sender from earlier senders on the same node.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct BroadcastHeader(BroadcastFrameKind Kind, ulong Sequence, TimeSpan Age = default, ulong Session = 0)

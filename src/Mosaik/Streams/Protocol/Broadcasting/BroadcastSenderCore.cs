@@ -21,7 +21,9 @@ internal sealed class BroadcastSenderCore(ulong session)
     private ulong _lastSequence;
     private TimeSpan _lastTrimmedSentAt, _lastSentAt;
 
-    /// <summary>Higher replay buffer limits for the join period, during which the first listeners may still be connecting.</summary>
+    /// <summary>
+    /// Higher replay buffer limits that apply right after the broadcast is opened, while the first listeners may still be connecting.
+    /// </summary>
     public (TimeSpan Until, int Datums, long Bytes) JoinLimits { get; init; }
 
     /// <summary>Returns whether a message was sent within <see cref="MaxRecentAge"/>.</summary>
@@ -30,7 +32,7 @@ internal sealed class BroadcastSenderCore(ulong session)
     /// <summary>Assigns the next sequence number to a message, and adds it to the replay buffer.</summary>
     /// <param name="message">The payload, preceded by space for the header. The array is retained.</param>
     /// <param name="now">The time.</param>
-    /// <param name="to">The peers to which it is replayed; null for all.</param>
+    /// <param name="to">The peers to which the message may be replayed, or null for all peers.</param>
     public void Append(byte[] message, TimeSpan now, PeerId[]? to = null)
     {
         _lastSentAt = now;
@@ -42,7 +44,10 @@ internal sealed class BroadcastSenderCore(ulong session)
 
     /// <summary>Returns the preamble for a new connection: an Opening header and the replayed messages.</summary>
     /// <param name="now">The time.</param>
-    /// <param name="listener">The listener if it is addressable. Null replays every message, because earlier releases report skipped numbers as gaps.</param>
+    /// <param name="listener">
+    /// The listener's id, to omit messages addressed to other peers. Null replays every message, which is required for earlier releases,
+    /// because they report skipped sequence numbers as gaps.
+    /// </param>
     public List<byte[]> Open(TimeSpan now, PeerId? listener = null)
     {
         Trim(now);
@@ -60,11 +65,12 @@ internal sealed class BroadcastSenderCore(ulong session)
 
     /// <summary>Returns the final message of a connection that closes gracefully.</summary>
     /// <param name="isComplete">
-    /// Whether the listener is addressable and was sent all its messages. The sequence number is then 0, so that it reports no gap.
+    /// True if the listener tolerates skipped sequence numbers and was sent every message addressed to it. The final message then has
+    /// sequence number 0, so that the listener reports no gap.
     /// </param>
     public byte[] Close(bool isComplete = false) => new BroadcastHeader(BroadcastFrameKind.Departure, isComplete ? 0 : _lastSequence).Encode();
 
-    /// <summary>Discards the messages that exceed the limits.</summary>
+    /// <summary>Discards the oldest messages until the replay buffer is within its limits.</summary>
     public void Trim(TimeSpan now)
     {
         var (maxDatums, maxBytes) = now < JoinLimits.Until

@@ -5,33 +5,43 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 /// <summary>The kind of a <see cref="ControlMessage"/>.</summary>
 internal enum ControlKind : byte
 {
-    /// <summary>Only elicits a transport acknowledgement.</summary>
+    /// <summary>A liveness probe. Its only purpose is to make the peer's transport send an acknowledgement.</summary>
     Probe = 0,
 
-    /// <summary>From a subscriber: changed words of its bitmap. The value is the bitmap's version, or 0 if more words follow.</summary>
+    /// <summary>
+    /// Sent by a subscriber: the changed 64-bit words of its topic subscription bitmap. The value is the bitmap's version, or 0 if more
+    /// words follow in another message.
+    /// </summary>
     Update = 1,
 
-    /// <summary>From a subscriber: grants a lease. The value repeats that of the request.</summary>
+    /// <summary>
+    /// Sent by a subscriber: grants a lease, during which the publisher may rely on its copy of the bitmap. The value is echoed from the
+    /// lease request.
+    /// </summary>
     Grant = 2,
 
-    /// <summary>From a sender: the value is the version that it has applied.</summary>
+    /// <summary>Sent by a publisher: acknowledges an update. The value is the bitmap version that the publisher has applied.</summary>
     Acknowledge = 3,
 
-    /// <summary>From a sender: requests a lease. The value is the sender's time in ticks.</summary>
+    /// <summary>Sent by a publisher: requests a lease. The value is the publisher's current time in ticks.</summary>
     Request = 4,
 }
 
 /// <summary>
-/// A control message from a broadcast listener to a sender (docs/protocol/streams.md#topics). It is sent in the opposite direction to the
-/// data, so it never queues behind a large message.
+/// A control message between two nodes of a broadcast (docs/protocol/streams.md#topics). A node sends it on the connection on which it
+/// receives the peer's data, so it never queues behind a large message.
 /// </summary>
 /// <param name="Kind">The kind.</param>
-/// <param name="Epoch">Identifies the subscriber's connection, so that a late message does not affect its successor.</param>
+/// <param name="Epoch">
+/// Identifies the subscriber's connection, so that a delayed message about an old connection does not affect a newer connection.
+/// </param>
 /// <param name="Value">Depends on the kind.</param>
 /// <param name="Words">The changed 64-bit words of the subscription bitmap, in an update.</param>
 internal sealed record ControlMessage(ControlKind Kind, ulong Epoch, ulong Value, params (ushort Index, ulong Bits)[] Words)
 {
-    /// <summary>This many words fit into the 4,096 bytes that a producer accepts from a consumer.</summary>
+    /// <summary>
+    /// The maximum number of bitmap words per message. It keeps a message within the 4,096 bytes that a producer accepts from a consumer.
+    /// </summary>
     public const int MaxWords = 400;
 
     private const int HeaderLength = 1 + (2 * sizeof(ulong)), WordLength = sizeof(ushort) + sizeof(ulong);

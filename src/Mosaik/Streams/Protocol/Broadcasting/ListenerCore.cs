@@ -44,14 +44,14 @@ internal sealed class ListenerCore
         if (header.Sequence <= position.LastSequence)
             return ListenerOutput.Nothing;
 
-        // A connection loses nothing, so skipped numbers belong to messages for other nodes.
+        // The connection is reliable, so skipped sequence numbers belong to messages addressed to other nodes.
         position.LastSequence = header.Sequence;
         return predatesListener ? ListenerOutput.Nothing : ListenerOutput.Datum;
     }
 
     /// <summary>
-    /// Handles a closed connection. Without a Departure header this is a gap, because messages may be missing and the sender may never
-    /// reconnect.
+    /// Handles a closed connection. If no Departure header was received, the result is a gap, because messages may be missing and the
+    /// sender may never reconnect.
     /// </summary>
     public ListenerOutput OnEnded(PeerId from)
     {

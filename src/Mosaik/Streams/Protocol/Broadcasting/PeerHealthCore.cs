@@ -5,7 +5,7 @@ namespace Mosaik.Streams.Protocol.Broadcasting;
 /// </summary>
 internal sealed class PeerHealthCore
 {
-    /// <summary>How long a probed peer may be silent, in addition to four round trips.</summary>
+    /// <summary>A peer is suspected to have failed if it ignores probes for this long plus four round-trip times.</summary>
     public static readonly TimeSpan SuspectAfter = TimeSpan.FromSeconds(2);
 
     private const int BulkBytes = 16 * 1024;
@@ -13,18 +13,20 @@ internal sealed class PeerHealthCore
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan BulkWindow = TimeSpan.FromSeconds(2);
 
-    /// <summary>Caps the silence counted between two samples, because this node itself may have been paused.</summary>
+    /// <summary>
+    /// The maximum silence that one sampling interval can contribute. A longer interval may mean that this node was paused, not the peer.
+    /// </summary>
     private static readonly TimeSpan MaxStep = TimeSpan.FromSeconds(1);
 
     private TimeSpan? _sampledAt;
     private TimeSpan _silence, _probeAt, _windowEndsAt, _bulkUntil;
     private long _windowBytes;
 
-    /// <summary>Takes a sample.</summary>
+    /// <summary>Records a traffic sample and returns the peer's health.</summary>
     /// <param name="bytes">The bytes that the peer has sent or acknowledged since the previous sample.</param>
     /// <param name="rtt">The round-trip time to the peer.</param>
     /// <param name="now">The time.</param>
-    /// <param name="shouldProbe">Whether the caller must send something that the peer's transport acknowledges.</param>
+    /// <param name="shouldProbe">Whether the caller must send a probe, which the peer's transport will acknowledge.</param>
     public PeerHealth OnSample(long bytes, TimeSpan rtt, TimeSpan now, out bool shouldProbe)
     {
         var elapsed = now - _sampledAt;

@@ -1,12 +1,13 @@
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>
-/// A sender's copy of one listener's subscription bitmap, which has at most 65,536 words (docs/protocol/streams.md#topics). The sender may
-/// omit a message only while it holds a lease on the copy.
+/// A sender's copy of one listener's topic subscriptions, stored as a bitmap of at most 65,536 64-bit words
+/// (docs/protocol/streams.md#topics). The sender may rely on the copy only while it holds a lease from the listener. Without a lease, it
+/// must send the listener every message.
 /// </summary>
 internal sealed class RouteCore
 {
-    /// <summary>How long a lease lasts, counted from its request.</summary>
+    /// <summary>The duration of a lease, measured from when it was requested.</summary>
     public static readonly TimeSpan LeaseTime = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<ushort, ulong> _words = [];
@@ -20,7 +21,10 @@ internal sealed class RouteCore
     /// <summary>Whether a message for these topics must be sent on the connection.</summary>
     public bool MustSend(ReadOnlySpan<Topic> topics, TimeSpan now) => now >= _leaseUntil || WasSubscribed(topics);
 
-    /// <summary>Whether the last known subscriptions include one of the topics. True if they were never known.</summary>
+    /// <summary>
+    /// Whether the last known subscriptions include any of the topics. Also true if the listener's subscriptions have not been received
+    /// yet.
+    /// </summary>
     public bool WasSubscribed(ReadOnlySpan<Topic> topics)
     {
         foreach (var topic in topics)
@@ -53,14 +57,16 @@ internal sealed class RouteCore
             _leaseUntil = TimeSpan.FromTicks((long)grant.Value) + LeaseTime;
     }
 
-    /// <summary>Requests a new lease once half of the previous one has elapsed. Called while the node publishes to topics.</summary>
+    /// <summary>
+    /// Requests a new lease once half of the current lease has elapsed. Called periodically while the node publishes to topics.
+    /// </summary>
     public void Renew(TimeSpan now)
     {
         if (_version > 0 && now >= _renewAt)
             (_isRequestPending, _renewAt) = (true, now + (LeaseTime / 2));
     }
 
-    /// <summary>The next message for the subscriber, or null.</summary>
+    /// <summary>Dequeues the next control message for the listener, or returns null.</summary>
     public ControlMessage? TakeMessage(TimeSpan now)
     {
         if (_isAckPending)

@@ -3,13 +3,19 @@ using Mosaik.Waiting;
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>
-/// A node's topic subscriptions, and the version that each sender has acknowledged (docs/protocol/streams.md#topics). A subscription is
-/// confirmed once no sender can omit its messages: every sender has either acknowledged it or holds no lease that predates it.
+/// Tracks a node's topic subscriptions as a versioned bitmap, and replicates the bitmap to all senders (docs/protocol/streams.md#topics). A
+/// sender may skip messages for unsubscribed topics only while it holds a lease from this node. A new subscription is confirmed once no
+/// sender can skip its messages: every sender has either acknowledged the new version or holds no lease from before the change.
 /// </summary>
-/// <param name="lastEpoch">A random number, so that epochs differ from those of the node's earlier runs.</param>
+/// <param name="lastEpoch">
+/// The initial value for epochs, which identify connections. It is random, so that epochs are not reused after a restart.
+/// </param>
 internal sealed class SubscriberCore(ulong lastEpoch)
 {
-    /// <summary>How long a lease is honored after its request has arrived. The margin covers clocks that run at different rates.</summary>
+    /// <summary>
+    /// How long this node treats a lease as valid after receiving the request. It exceeds the sender's lease time by 10% to allow for clock
+    /// drift.
+    /// </summary>
     public static readonly TimeSpan HoldTime = RouteCore.LeaseTime * 1.1;
 
     private readonly Dictionary<Topic, (int Count, ulong Version)> _topics = [];
@@ -25,7 +31,10 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     /// <summary>Whether <see cref="OnTick"/> has anything to do.</summary>
     public bool NeedsTicks => _unconfirmed.Count > 0 || _feeds.Exists(static feed => feed.Changed.Count > 0);
 
-    /// <summary>Adds a reference to a subscription, and returns the version that must be confirmed for it.</summary>
+    /// <summary>
+    /// Increments a topic's reference count. Returns the version that <see cref="Confirmed"/> must reach before the subscription is in
+    /// effect.
+    /// </summary>
     public ulong Add(Topic topic, TimeSpan now)
     {
         if (!_topics.TryGetValue(topic, out var entry))
@@ -42,7 +51,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         return entry.Version;
     }
 
-    /// <summary>Reverses one <see cref="Add"/>. Senders learn of it with the next tick.</summary>
+    /// <summary>Decrements a topic's reference count. If the subscription is removed, senders are notified at the next tick.</summary>
     public void Remove(Topic topic)
     {
         var (count, version) = _topics[topic];
@@ -56,7 +65,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         SetWord(topic.Word, _words[topic.Word] & ~topic.Bit);
     }
 
-    /// <summary>Registers a connection to a sender, which first receives the whole bitmap.</summary>
+    /// <summary>Registers a connection to a sender, and schedules the whole bitmap to be sent on it.</summary>
     public Feed Open()
     {
         var feed = new Feed(unchecked(++_lastEpoch), [.. _words.Keys]);
@@ -64,14 +73,17 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         return feed;
     }
 
-    /// <summary>Removes a closed connection. The next connection starts without a lease, and replays the messages omitted meanwhile.</summary>
+    /// <summary>
+    /// Removes a closed connection, including its lease. This is safe because the sender's next connection starts without a lease and
+    /// replays the skipped messages.
+    /// </summary>
     public void Close(Feed feed, TimeSpan now)
     {
         _feeds.Remove(feed);
         Advance(now);
     }
 
-    /// <summary>Handles an acknowledgement or a lease request of the feed's sender.</summary>
+    /// <summary>Handles an acknowledgement or a lease request from a sender.</summary>
     public void OnMessage(Feed feed, ControlMessage message, TimeSpan now)
     {
         if (message.Epoch != feed.Epoch)
@@ -91,7 +103,10 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         Advance(now);
     }
 
-    /// <summary>The next message for the feed's sender, or null. A grant follows all changes that preceded its request.</summary>
+    /// <summary>
+    /// Dequeues the next control message for a sender, or returns null. A lease is granted only after all bitmap changes made before the
+    /// lease request have been sent.
+    /// </summary>
     public ControlMessage? TakeMessage(Feed feed)
     {
         if (feed.IsDue)
@@ -128,7 +143,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
                 known = Math.Min(known, feed.Acknowledged);
         }
 
-        // After the hold time, all remaining leases were granted after the change.
+        // Once HoldTime has passed since a change, every lease granted before the change has expired.
         while (_unconfirmed.TryPeek(out var oldest) && (oldest.Version <= known || now >= oldest.At + HoldTime))
             Confirmed = _unconfirmed.Dequeue().Version;
         Invariant.Holds(Confirmed + (ulong)_unconfirmed.Count == _version);
@@ -139,13 +154,13 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     {
         public ulong Epoch => epoch;
 
-        /// <summary>The words that the sender has not been sent since they changed.</summary>
+        /// <summary>The indexes of the bitmap words that have changed and have not been sent yet.</summary>
         public SortedSet<ushort> Changed => changed;
 
         /// <summary>Whether an update is to be sent now.</summary>
         public bool IsDue { get; set; } = true;
 
-        /// <summary>The value of a request that has not been granted yet.</summary>
+        /// <summary>The value to echo in the grant for a pending lease request, or null if no request is pending.</summary>
         public ulong? Request { get; set; }
 
         public ulong Acknowledged { get; set; }

@@ -3,8 +3,9 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Streams.Protocol.Broadcasting;
 
 /// <summary>
-/// A name to which nodes subscribe, reduced to one of 2^22 slots (docs/protocol/streams.md#topics). Names never reach the routing
-/// tables, so their number and length do not affect the tables' bound. Two names that share a slot only cause an unnecessary message.
+/// A broadcast topic: a name hashed to one of 2^22 slots (docs/protocol/streams.md#topics). Routing tables store only slots, so their size
+/// is bounded regardless of the number and length of names. A hash collision only causes a message to be sent to a node that does not need
+/// it.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Topic(int Slot)
@@ -15,7 +16,7 @@ internal readonly record struct Topic(int Slot)
     /// <summary>The slot's bit in that word.</summary>
     public ulong Bit => 1UL << (Slot & 63);
 
-    /// <summary>Hashes a name with FNV-1a over its UTF-16 code units, and spreads the result with a multiplication.</summary>
+    /// <summary>Hashes a name with FNV-1a over its UTF-16 code units, and mixes the bits with a final multiplication.</summary>
     /// <param name="kind">Separates namespaces, such as groups and users.</param>
     /// <param name="name">Any text.</param>
     public static Topic Of(byte kind, ReadOnlySpan<char> name)
