@@ -3,7 +3,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
-using Mosaik.Collections.Driver.Merging;
 using Mosaik.Collections.Protocol;
 using Mosaik.Postcard;
 

@@ -1,7 +1,6 @@
 using System.Collections;
 using System.Runtime.CompilerServices;
 using Mosaik.Collections.Driver;
-using Mosaik.Collections.Driver.Merging;
 using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Collections;

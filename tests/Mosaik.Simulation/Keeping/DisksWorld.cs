@@ -1,4 +1,3 @@
-using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;

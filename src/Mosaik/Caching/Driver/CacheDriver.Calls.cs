@@ -1,5 +1,4 @@
 using Mosaik.Caching.Protocol;
-using Mosaik.Collections;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Mosaik.Collections;
 using Mosaik.Primitives;
 
 namespace Mosaik.Caching.Driver;

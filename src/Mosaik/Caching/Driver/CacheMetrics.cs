@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
-using Mosaik.Collections;
 using Mosaik.Diagnostics;
 using Mosaik.Primitives;
 

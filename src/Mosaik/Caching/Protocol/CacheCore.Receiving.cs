@@ -1,4 +1,3 @@
-using Mosaik.Collections;
 using Mosaik.Primitives;
 
 namespace Mosaik.Caching.Protocol;

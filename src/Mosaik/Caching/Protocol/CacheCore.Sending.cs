@@ -1,5 +1,3 @@
-using Mosaik.Collections;
-
 namespace Mosaik.Caching.Protocol;
 
 /// <content>Outgoing messages. Nothing is encoded in advance: a message is built from the table when it can be sent.</content>

@@ -1,4 +1,3 @@
-using Mosaik.Collections;
 using Mosaik.Primitives;
 using Mosaik.Waiting;
 

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
-using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Caching.Protocol;

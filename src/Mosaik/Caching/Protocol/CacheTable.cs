@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 using Mosaik.Waiting;
 

@@ -1,4 +1,3 @@
-using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Caching.Protocol;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json;
-using Mosaik.Collections;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 

@@ -3,7 +3,6 @@ using System.Net;
 using System.Numerics;
 using System.Text;
 using System.Text.Json;
-using Mosaik.Collections;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Numerics;
 using System.Text.Json;
-using Mosaik.Collections;
 using Mosaik.Postcard.Layouts;
 using Mosaik.Primitives;
 

@@ -1,4 +1,3 @@
-using Mosaik.Collections;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Driver;
 using Mosaik.Tables.Protocol;

@@ -1,4 +1,3 @@
-using Mosaik.Collections;
 using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;

@@ -1,5 +1,4 @@
 using Mosaik.Collections;
-using Mosaik.Collections.Protocol;
 using Mosaik.Groups.Protocol;
 using Mosaik.Postcard;
 

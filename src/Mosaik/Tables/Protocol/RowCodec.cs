@@ -1,6 +1,5 @@
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections;
-using Mosaik.Collections.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Protocol;

@@ -1,4 +1,3 @@
-using Mosaik.Collections;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Postcard;
 using PolyType;

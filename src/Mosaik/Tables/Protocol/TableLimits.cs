@@ -1,5 +1,3 @@
-using Mosaik.Collections.Protocol;
-
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>The bounds of a table. They decide what a command does, so all members and releases must agree on them.</summary>

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using System.Text;
-using Mosaik.Collections;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using PolyType;

@@ -1,4 +1,3 @@
-using Mosaik.Groups.Protocol.Rust;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;

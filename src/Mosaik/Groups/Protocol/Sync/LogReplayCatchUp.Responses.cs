@@ -1,5 +1,4 @@
 using Mosaik.Groups.Protocol.Raft;
-using Mosaik.Groups.Protocol.Rust;
 using Mosaik.Groups.Protocol.Sync.Fetching;
 using Mosaik.Primitives;
 

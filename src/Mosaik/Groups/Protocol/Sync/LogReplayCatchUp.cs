@@ -1,6 +1,5 @@
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Messages;
-using Mosaik.Groups.Protocol.Rust;
 using Mosaik.Groups.Protocol.Sync.Fetching;
 using Mosaik.Primitives;
 
