@@ -11,7 +11,7 @@ using Host = Mosaik.Tests.Groups.Keeping.StoredWorld.Host;
 namespace Mosaik.Tests.Codecs;
 
 /// <summary>A collection moves to a new type, format or name through deployments, rollbacks and crashes.</summary>
-public sealed class MigrationTests : IDisposable
+public sealed partial class MigrationTests : IDisposable
 {
     private static readonly CollectionOptions Quorum = new() { Safety = Safety.Majority(3) };
     private static readonly CollectionOptions Declared = Quorum with { Migration = From(static points => $"{points} points") };
@@ -342,13 +342,13 @@ public sealed class MigrationTests : IDisposable
         await HasAsync(await DeployAsync(hosts, mistyped with { AllowEmptyStart = true }), 0);
     });
 
-    [Theory, InlineData(false, false), InlineData(false, true), InlineData(true, true)]
-    public void A_restored_target_opens_without_its_record(bool restoresSource, bool requiresSource) => _stored.Run(async () =>
+    [Theory, InlineData(false, false), InlineData(false, true), InlineData(true, true), InlineData(true, false, true), InlineData(false, true, true)]
+    public void A_restored_target_opens_without_its_record(bool restoresSource, bool requiresSource, bool isEmptied = false) => _stored.Run(async () =>
     {
         var (hosts, old) = await FirstReleaseAsync();
         var maps = await DeployAsync(hosts, Declared);
         await HasAsync(maps, 10);
-        await maps[0].SetAsync("more", "x");
+        await (isEmptied ? maps[0].ClearAsync() : maps[0].SetAsync("more", "x"));
         var (record, peer, random) = (RecordOf(hosts[0]).Id, hosts[0].Node.Local.Id, new SimulationRandom(1));
         await World.DelayAsync(1);
         await _stored.CutAsync(hosts);
@@ -372,7 +372,7 @@ public sealed class MigrationTests : IDisposable
         var migration = CollectionMigration.FromMap<string, int, string>("old", static n => $"{n}", _ => Quorum with { AllowBootstrap = !requiresSource });
         for (var start = 0; start < 2; start++)
         {
-            await HasAsync(await DeployAsync(hosts, Quorum with { AllowBootstrap = false, Migration = migration }), 11, ("more", "x"));
+            await HasAsync(await DeployAsync(hosts, Quorum with { AllowBootstrap = false, Migration = migration }), isEmptied ? 0 : 11, isEmptied ? [] : [("more", "x")]);
             await ReadyAsync(hosts);
         }
     });

@@ -88,7 +88,10 @@ internal sealed class AgreedClock
     {
         if (!FollowsCalendar)
             return;
-        _aheadSince = QuorumClock.OffsetOf(Floor(now), now) - upperBound > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
+
+        // A pause outlasts a lost quorum. Otherwise the time would jump ahead by the length of the pause.
+        if (upperBound is not null)
+            _aheadSince = QuorumClock.OffsetOf(Floor(now), now) - upperBound > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
         _farAheadSince = QuorumClock.OffsetOf(Time, now) - upperBound > MaxPauseMs ? _farAheadSince ?? now : null;
     }
 

@@ -160,8 +160,12 @@ internal sealed class TableDriver
                 return TimeSpan.MaxValue;
 
             // A sealed table accepts no command. A migration counts the rows that it has copied, so none may expire before it is complete.
-            if (status.Core.IsSealed || _instance.IsMigrating)
+            if (status.Core.IsSealed || _instance.Gate is { IsOpen: false, IsCopied: false })
+            {
+                _upkeep.Pause();
                 return _context.Now + TimeSpan.FromSeconds(1);
+            }
+
             var command = _upkeep.TakeCommand(_core, status.Core.Term.Value, _instance.Group.Time.NextStamp, _context.Now, out var next);
             if (command is not null)
                 _ = SweepAsync(command, status.Core.Term); // beside the batches, so that a mass expiration does not delay them

@@ -15,6 +15,9 @@ internal sealed class UpkeepCore
 
     public TtlTracker Ttls { get; set; } = new();
 
+    /// <summary>Gives every lease its full length from the next <see cref="TakeCommand"/>, because its owner cannot renew it now.</summary>
+    public void Pause() => _term = null;
+
     /// <summary>The command that the leader should execute now, or null.</summary>
     /// <param name="table">The leader's replica.</param>
     /// <param name="term">Its term.</param>

@@ -150,6 +150,17 @@ public sealed class AgreedTimeTests : IDisposable
         Assert.Equal(isActive ? 40_000 : Hour + 36_000, clock.Time);
     }
 
+    [Fact]
+    public void A_paused_time_does_not_jump_after_the_quorum_was_lost()
+    {
+        var clock = new AgreedClock { FollowsCalendar = true };
+        clock.Load(BitConverter.GetBytes(40_000L), TimeSpan.Zero);
+        clock.Compare(0, TimeSpan.Zero);
+        clock.Compare(null, TimeSpan.FromSeconds(30));
+        clock.Compare(0, TimeSpan.FromSeconds(32));
+        Assert.Equal(40_000, clock.NextStamp(32_000, TimeSpan.FromSeconds(32)));
+    }
+
     private static async Task AssertSameAsync(TimesGroup[] groups, int count)
     {
         var last = groups.Max(static group => group.Committed);

@@ -14,6 +14,9 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     /// <summary>Whether the target's history starts with a restore or a recovery.</summary>
     public bool IsTargetRestored => target.Group.When.Status.Current.Core.History is { RecoveryTerm.IsZero: false };
 
+    /// <summary>A restored target that the application had emptied does not count, because another copy would bring the removed items back.</summary>
+    public bool IsTargetEmpty => target.State.Items.Count == 0 && !(IsTargetRestored && MigrationSource.WasWritten(target));
+
     /// <summary>Converts the current items of the source into commands for the target.</summary>
     /// <exception cref="MigrationFailure">The conversion has failed.</exception>
     public List<byte[]> Convert(CollectionReader source)
@@ -46,7 +49,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         await source.CatchUpAsync(stop).ConfigureAwait(false);
         var isSealed = source.Shared.Group.IsSealed; // read before the state, which then has all writes before the seal
         var state = source.State;
-        if (record is not { IsComplete: false } && target.State.Items.Count > 0)
+        if (record is not { IsComplete: false } && !IsTargetEmpty)
         {
             // A sealed source has no late writes. Each copied item is one revision, so a backup from the middle of the copy has too few.
             var isCopy = IsTargetRestored && record is null && isSealed && target.State.Revision >= (ulong)Convert(source).Count;

@@ -15,10 +15,13 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
 
     private readonly Lock _lock = new();
     private readonly LinkedList<Action<bool>> _waiting = [];
-    private volatile bool _isOpen;
+    private volatile bool _isOpen, _isCopied;
     private volatile GateClosure _closure = new("its migration is starting", FailsFast: false);
 
     public bool IsOpen => _isOpen;
+
+    /// <summary>Whether this replica has the complete copy. Other nodes may then use the collection, even if this gate stays closed.</summary>
+    public bool IsCopied { get => _isCopied; set => _isCopied = value; }
 
     /// <summary>Why the gate is closed, as a clause.</summary>
     public string Reason => _closure.Reason;

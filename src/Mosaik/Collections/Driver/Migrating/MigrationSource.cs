@@ -25,11 +25,13 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     }
 
     /// <summary>Whether neither this node nor a peer has a log of the source.</summary>
-    public bool IsAbsent => source.Shared.Group.LogPosition.Index.IsZero
+    public bool IsAbsent => !source.Shared.Group.Quota.IsLoading && source.Shared.Group.LogPosition.Index.IsZero
         && !context.Definitions.Peers.Find(source.Shared.Group.Definition, includeInferred: true).Exists(static peer => peer.Has(SightingFacts.Bootstrapped));
 
     private bool IsUnwritten => source.Shared.State.Items.Count == 0
-        && (source.Shared.Group.IsOnline ? !(source.Shared.Group.When.Status.Current.Core.History?.WrittenAt < AgreedClock.MaxTimestamp) : IsAbsent);
+        && (source.Shared.Group.IsOnline ? !WasWritten(source.Shared) : IsAbsent);
+
+    public static bool WasWritten(CollectionInstance collection) => collection.Group.When.Status.Current.Core.History?.WrittenAt < AgreedClock.MaxTimestamp;
 
     public static bool CanBeSealed(CollectionReader source) => source.Shared.Options.Safety.Digest is not null;
 

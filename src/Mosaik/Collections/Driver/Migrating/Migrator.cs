@@ -55,6 +55,8 @@ internal sealed class Migrator : IAsyncDisposable
 
     private StoreId Source => _handles.Source.StoreId;
 
+    private bool AllowsSourceWrites => _target.Options.IgnoreLateWrites && (Gate.IsOpen || Gate.IsCopied);
+
     /// <summary>
     /// Switches to writer handles if the migrator has only reader handles. Requires the lock of <see cref="NetworkCollections"/>.
     /// </summary>
@@ -85,7 +87,7 @@ internal sealed class Migrator : IAsyncDisposable
             while (_target.Group.State != Groups.GroupState.Terminated)
             {
                 await TryAdvanceAsync().ConfigureAwait(false);
-                _source.HoldsSeal = _readiness.Step != MigrationStep.Refuse; // a stopped migration must not block the old release
+                _source.HoldsSeal = _readiness.Step != MigrationStep.Refuse && !AllowsSourceWrites; // a stopped migration must not block the old release
                 await pause.WaitAsync(_readiness.Step >= MigrationStep.Refuse ? IdlePoll : BusyPoll, _stop.Token).ConfigureAwait(false);
             }
         }
@@ -122,13 +124,14 @@ internal sealed class Migrator : IAsyncDisposable
     {
         var (wasSealed, isRecordCurrent) = (_source.IsSealed, handles.Record.Shared.Group.When.Status.Current.Core.IsSettled);
         var record = handles.ReadRecord();
+        Gate.IsCopied = record is { IsComplete: true } && _target.Published.Revision >= record.TargetRevision;
         var hasLateWrites = record is { IsComplete: true } ? await CompareAsync(handles.Source, record).ConfigureAwait(false) : null;
 
         // A seal counts only if it precedes the comparison, and if catching up has not removed it.
         var isSealed = wasSealed && _source.IsSealed;
         if (Gate.IsOpen)
         {
-            if (record is { IsFenced: true } && !isSealed && _target.Group.IsOnline)
+            if (record is { IsFenced: true } && !isSealed && !AllowsSourceWrites && _target.Group.IsOnline)
                 await handles.Source.Shared.Group.RequestSealAsync().ConfigureAwait(false);
             if (hasLateWrites is true && _readiness.Warning is null)
                 CollectionsLog.LateWrites(_logger, _target.StoreId, Source);
@@ -157,12 +160,12 @@ internal sealed class Migrator : IAsyncDisposable
             IsRecordOnline = handles.Record.When.Online().IsMet,
             IsSourceOnline = handles.Source.When.Online().IsMet,
             HasLateWrites = hasLateWrites,
-            NeedsSeal = !isSealed && MigrationSource.CanBeSealed(handles.Source),
+            NeedsSeal = !isSealed && !AllowsSourceWrites && MigrationSource.CanBeSealed(handles.Source),
             IsRestoredAlone = isRestoredAlone,
             IsTargetOnline = _target.Group.IsOnline,
             LeadsTarget = _target.Group.IsLeader && handles.Record is Register<string>,
             TargetRevision = _target.State.Revision,
-            IsTargetEmpty = _target.State.Items.Count == 0,
+            IsTargetEmpty = _copier.IsTargetEmpty,
             HasOldWriters = oldWriters.Count > 0,
             HasNewWriters = newWriters.Count > 0,
             AreNewWritersRecent = _newWriterSince.Values.All(since => _context.Now - since < AnnouncingTime),
@@ -174,8 +177,11 @@ internal sealed class Migrator : IAsyncDisposable
 
     private async Task<bool> IsSourceMistypedAsync()
     {
-        if (_target.Options.AllowEmptyStart || _target.State.Items.Count > 0 || await _source.FindIntendedAsync().ConfigureAwait(false) is not { } other)
+        if (_target.Options.AllowEmptyStart || _target.Group.Quota.IsLoading || !_copier.IsTargetEmpty
+            || await _source.FindIntendedAsync().ConfigureAwait(false) is not { } other)
+        {
             return false;
+        }
 
         // The application may be about to open the other collection.
         if (_context.Now - _startedAt < AnnouncingTime)
