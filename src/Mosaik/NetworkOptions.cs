@@ -70,7 +70,7 @@ public sealed record NetworkOptions
 
     /// <summary>
     /// The memory that the node's collections, tables, work queues and caches may use: a percentage of the heap limit such as <c>50%</c>, a size
-    /// such as <c>512MiB</c>, or <c>off</c>. Null (the default) means 70%, and the maximum is 85%. At the quota, writes that add data throw
+    /// such as <c>512MiB</c>, or <c>off</c>. Null (the default) means 62%, or less of a heap below 253 MiB. The maximum is 85%. At the quota, writes that add data throw
     /// <see cref="QuotaExceededException"/>.
     /// </summary>
     public string? MemoryQuota { get; init; }

@@ -20,7 +20,7 @@ public sealed class CapacityTests(ITestOutputHelper output) : IAsyncDisposable
 
     public static MatrixTheoryData<string, int> Sizes => new(Kinds, [10, 100, 1000, 20_000, 1_048_000]);
 
-    private int HeapBytes => (_isShort ? 96 : 384) << 20;
+    private int HeapBytes => (_isShort ? 128 : 384) << 20;
 
     public async ValueTask DisposeAsync()
     {
@@ -29,7 +29,7 @@ public sealed class CapacityTests(ITestOutputHelper output) : IAsyncDisposable
         _data.Delete(recursive: true);
     }
 
-    /// <summary>The short form has a quarter of the heap, and replaces a replica only together with the crash.</summary>
+    /// <summary>The short form has a third of the heap, and replaces a replica only together with the crash.</summary>
     [Fact]
     public Task A_full_cluster_survives_a_replacement_and_a_crash()
     {
@@ -80,7 +80,7 @@ public sealed class CapacityTests(ITestOutputHelper output) : IAsyncDisposable
         ToolProcess[] replicas = [StartReplica(0), StartReplica(1), StartReplica(2)];
         await HoldAsync(replicas, 0);
         var full = await AskAsync(replicas[0], "fill");
-        Assert.InRange(100 * full * valueBytes / HeapBytes, 50, 70);
+        Assert.InRange(100 * full * valueBytes / HeapBytes, _isShort ? 25 : kinds == "queue" ? 45 : 52, 70);
         await HoldAsync(replicas, full);
 
         if (!_isShort)

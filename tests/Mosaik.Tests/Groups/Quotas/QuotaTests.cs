@@ -141,7 +141,7 @@ public sealed class QuotaTests : IDisposable
     {
         var probe = new Probe(8 * MiB) { Live = 5 * MiB };
         probe.Collect();
-        var table = TableOf(await StartAsync(null, options => options with { Resources = probe }));
+        var table = TableOf(await StartAsync("70%", options => options with { Resources = probe }));
         Assert.Matches("application's own allocations.* 5 MiB", (await FillAsync(table)).Message);
         Assert.InRange(table.Count, 80, 95);
         probe.Live = 2 * MiB;

@@ -12,7 +12,8 @@ internal sealed class NodeBudget
     public NodeBudget(QuotaSetting? memory, QuotaSetting? disk, IResourceProbe? probe)
     {
         (Probe, _diskSetting, IsConfigured) = (probe, disk ?? new(null, 100), memory is { IsOff: false } || disk is { IsOff: false });
-        _memoryLimit = MemoryQuota = (memory ?? new(null, QuotaRules.DefaultMemoryPercent)).Of(probe?.HeapLimit, QuotaRules.MaxHeapPercent);
+        _memoryLimit = MemoryQuota = memory?.Of(probe?.HeapLimit, QuotaRules.MaxHeapPercent)
+            ?? (probe is null ? Usage.Unlimited : QuotaRules.DefaultMemoryQuota(probe.HeapLimit));
         _diskLimit = _diskSetting.Of(null, 100);
         (State, History, Recomputable, Caches, Stored, Incoming) = (New(), New(), New(), New(), New(), New());
 

@@ -3,16 +3,19 @@ namespace Mosaik.Groups.Quotas.Protocol;
 /// <summary>How a node divides its memory and its disk (docs/protocol/groups.md#quotas).</summary>
 internal static class QuotaRules
 {
-    /// <summary>The rest of the heap is for the application, the garbage collector, and the buffers of replication and recovery.</summary>
-    public const int DefaultMemoryPercent = 70;
-
     /// <summary>Above this share of live objects, allocations begin to fail.</summary>
     public const int MaxHeapPercent = 85;
 
     /// <summary>A journal keeps two snapshots and two logs of the same size while it writes the next snapshot.</summary>
     public const int DiskCopies = 5;
 
-    private const long DiskReserve = 64 << 20;
+    private const long DiskReserve = 64 << 20, HeapReserve = 96 << 20;
+
+    /// <summary>
+    /// The rest of the heap is for the application, the garbage collector, and the buffers of replication and recovery. Not all of those
+    /// shrink with the heap, so a small heap keeps a larger share.
+    /// </summary>
+    public static long DefaultMemoryQuota(long heapLimit) => Math.Clamp(heapLimit - HeapReserve, heapLimit / 3, heapLimit / 100 * 62);
 
     /// <summary>Other allocations cannot take the last eighth of the quota, so an application with little data is never refused.</summary>
     public static long MemoryLimit(long quota, long heapLimit, long otherHeap) =>
