@@ -32,7 +32,7 @@ internal static class Worlds
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ClocksWorldKind(), new MigrationsWorldKind(),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true),
-        LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, new SelectionWorldKind()];
+        LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter];
 
     private static readonly IWorld[] Variants =
     [

@@ -223,7 +223,7 @@ internal static class HistoryScenarios
     }
 
     /// <summary>Creates a stopped cluster with one write, whose directories have no history id.</summary>
-    private static async Task<Instance[]> CreateWithoutIdAsync(ScenarioWorld world, string write)
+    public static async Task<Instance[]> CreateWithoutIdAsync(ScenarioWorld world, string write)
     {
         var all = await world.DeployAsync();
         await all[0].WriteAsync(write);

@@ -37,6 +37,29 @@ internal sealed class SelectionWorld(ulong seed)
         scripts[seed % (ulong)scripts.Length]();
     }
 
+    /// <summary>A voter begins to stop while the bonds of a crashed voter without a disk are still open.</summary>
+    public void StopBesideSilentVoter()
+    {
+        _voters = 3;
+        var nodes = Elect(Start(3, disks: _random.NextBelow(2)));
+        var silent = nodes.Last(static node => !HasDisk(node));
+        var running = Array.FindAll(nodes, node => node != silent);
+        var leaving = _random.Pick(running);
+        Array.ForEach(running, node => Cluster.Cut(node.Name, silent.Name));
+        Cluster.Heartbeat(nodes[0].Name);
+        Announce(leaving);
+        Cluster.DeliverAll();
+        Array.ForEach(running, node => Cluster.Heartbeat(node.Name));
+        Cluster.DeliverAll();
+
+        if (leaving.Core.Departure == DeparturePhase.Final)
+            Stop([leaving]);
+        Cluster.Crash(silent.Name);
+        if (Cluster.Nodes.Contains(leaving))
+            Stop([leaving]);
+        CheckQuorum();
+    }
+
     private static bool HasDisk(ClusterNode node) => node.Settings.IsDurable;
 
     private static bool IsStaying(ClusterNode node) => node.Core.Departure == DeparturePhase.None;
@@ -106,10 +129,8 @@ internal sealed class SelectionWorld(ulong seed)
         foreach (var batch in _random.Shuffled(nodes).Skip(1).Chunk(_random.Pick(1, 1, 2)))
         {
             Stop(batch);
-            var voters = Voters;
-            var needed = ((voters.Length > _voters / 2 ? _voters : voters.Length) / 2) + 1;
-            Require(Math.Max(voters.Count(HasDisk), voters.Count(IsStaying)) >= needed, Quorum, "another stop could end the quorum permanently");
-            Require(disks <= _voters / 2 || voters.Count(HasDisk) == disks, Disks, "a disk has lost its vote although the disks were a quorum");
+            CheckQuorum();
+            Require(disks <= _voters / 2 || Voters.Count(HasDisk) == disks, Disks, "a disk has lost its vote although the disks were a quorum");
         }
     }
 
@@ -171,6 +192,13 @@ internal sealed class SelectionWorld(ulong seed)
         Cluster.Settle();
         CheckChoice(Voters, _desired, leader);
         Require(ChangesAfter(before).Count() == 1 + Math.Abs(_desired - _voters), Direct, "voters were swapped afterwards");
+    }
+
+    private void CheckQuorum()
+    {
+        var voters = Voters;
+        var needed = ((voters.Length > _voters / 2 ? _voters : voters.Length) / 2) + 1;
+        Require(Math.Max(voters.Count(HasDisk), voters.Intersect(Cluster.Nodes).Count(IsStaying)) >= needed, Quorum, "another stop could end the quorum permanently");
     }
 
     /// <summary>Requires that no exchange of a voter for another staying member would be an improvement.</summary>

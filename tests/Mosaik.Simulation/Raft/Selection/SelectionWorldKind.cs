@@ -2,17 +2,23 @@ using Mosaik.Simulation.Raft.Cluster;
 
 namespace Mosaik.Simulation.Raft.Selection;
 
-/// <summary>The world <c>raft/selection</c>. Consecutive seeds run its scripts in turn, and vary the members' disks, zones and ids.</summary>
-internal sealed class SelectionWorldKind : IWorld
+/// <summary>A world that runs scripts of <see cref="SelectionWorld"/>. Its seeds vary the members' disks, zones and ids.</summary>
+internal sealed class SelectionWorldKind(string name, string summary, Action<SelectionWorld> script) : IWorld
 {
     // A script takes a few hundred steps, unless membership changes undo each other.
     private const int MaxSteps = 5000;
 
-    public string Name => "raft/selection";
+    public static IWorld Choices { get; } = new SelectionWorldKind(
+        "raft/selection", "the choice of voters at the bootstrap, in a resize, after a recovery and in reductions of mixed voter sets", static world => world.Run());
+
+    public static IWorld SilentVoter { get; } = new SelectionWorldKind(
+        "raft/silent-voter", "a graceful stop while the crash of another voter is still undetected", static world => world.StopBesideSilentVoter());
+
+    public string Name => name;
 
     public int Plan => 1;
 
-    public string Summary => "the choice of voters at the bootstrap, in a resize, after a recovery and in reductions of mixed voter sets";
+    public string Summary => summary;
 
     public RunResult Run(ulong seed, RunOptions options)
     {
@@ -27,7 +33,7 @@ internal sealed class SelectionWorldKind : IWorld
         Violation? violation = null;
         try
         {
-            world.Run();
+            script(world);
         }
         catch (InvariantViolationException error)
         {

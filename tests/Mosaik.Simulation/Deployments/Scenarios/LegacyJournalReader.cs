@@ -1,0 +1,48 @@
+using Mosaik.FileSystem;
+using Mosaik.Groups;
+using Mosaik.Groups.Persistence.Protocol;
+using Mosaik.Groups.Protocol.Raft.Durability;
+using Mosaik.Primitives;
+
+namespace Mosaik.Simulation.Deployments.Scenarios;
+
+/// <summary>Models a release without feature levels, which reports a newer format when a journal has a kind of record that it does not know.</summary>
+internal sealed class LegacyJournalReader : IJournalReader
+{
+    private const byte LastKnownKind = 7;
+
+    public static bool CanRead(IDisk folder) => folder.List().Where(JournalFiles.IsSegment).All(name => CanReadSegment(folder, name));
+
+    public void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position) { }
+
+    public void Truncate(LogIndex at) { }
+
+    public void StartAfterSnapshot(LogCursor cursor) { }
+
+    public void Lineage(UniqueId? lineage, bool isMixed) { }
+
+    public void KnownPeers(IReadOnlyList<PeerId> peers) { }
+
+    public void Watermarks(IReadOnlyList<DurableWatermark> marks) { }
+
+    private static bool CanReadSegment(IDisk folder, string name)
+    {
+        using var file = folder.OpenFile(name);
+        var bytes = new byte[file.Length];
+        file.Read(0, bytes);
+        if (!SegmentHeader.TryRead(bytes, out var header))
+            throw new InvalidDataException($"The header of {name} is invalid.");
+        var reader = new SegmentReader(bytes, header);
+        while (reader.TryRead(out _, out var body))
+        {
+            // A record begins wherever the preceding bytes are complete records.
+            for (var at = 0; at < body.Length; at++)
+            {
+                if (body[at] > LastKnownKind && JournalBatch.TryRead(body[..at], new LegacyJournalReader()))
+                    return false;
+            }
+        }
+
+        return true;
+    }
+}
