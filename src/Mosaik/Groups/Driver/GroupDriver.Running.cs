@@ -21,6 +21,13 @@ internal sealed partial class GroupDriver
     /// <summary>Whether the group accepts no input until the disk has caught up.</summary>
     private bool IsStalled => Journal is { Outage: null } journal && (_awaitsSync || journal.IsBacklogged);
 
+    /// <summary>Frees the files of removed data. A custom state machine is left alone, because the size of its snapshot is unknown.</summary>
+    public void ReclaimDisk()
+    {
+        if (_parts.Machine.LargeState is not null)
+            _ = _loop.PostAsync(() => Journal?.Reclaim()).AsTask(); // a stopped loop returns false
+    }
+
     private async Task RunAsync()
     {
         Exception? cause = null;

@@ -1,3 +1,5 @@
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Sync;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
@@ -12,6 +14,34 @@ public sealed class SnapshotTests
 {
     private readonly RaftCluster _cluster = new() { ChecksState = false };
     private readonly Dictionary<string, Store> _stores = [];
+
+    [Theory]
+    [InlineData(false), InlineData(true)]
+    public void An_unloaded_member_completes_the_quorum_of_a_leader_that_has_committed_less(bool isCollection)
+    {
+        foreach (var name in (string[])["A", "B", "C"])
+        {
+            var replica = new Replica(new VecCore(), default, static () => DateTimeOffset.UnixEpoch, TimeSpan.FromMinutes(1));
+            _cluster.Start(
+                name, static s => s with { Voters = 3, LacksRoom = static _ => true },
+                sync: isCollection ? new SnapshotScheme(replica, new()) : new StateScheme(new Store(() => _cluster[name].Machine)));
+        }
+
+        _cluster.Mesh();
+        Elect("A");
+        Execute("A", 5);
+        _cluster.Execute("A", "last");
+        _cluster.Deliver("A", "B");
+        _cluster.Cut("A", "B");
+        _cluster.DeliverAll();
+        Assert.True(_cluster["B"].Core.Committed < _cluster["C"].Core.Committed);
+        _cluster.Step(_cluster["C"], "unloads", static n => ((ICatchUpHost)n.Core).MakeRoomFor(n.Core.LogPosition.Index.Next, 1));
+        Assert.True(_cluster["C"].Core.IsUnloaded);
+        _cluster.Crash("A");
+        Pass(30);
+        Assert.True(_cluster["C"].Core is { Online: true, IsUnloaded: false }, _cluster.ToString());
+        Assert.Equal(_cluster["B"].Core.LogPosition, _cluster["C"].Core.Committed);
+    }
 
     [Theory]
     [InlineData(0), InlineData(3)]

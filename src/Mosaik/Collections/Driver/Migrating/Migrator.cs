@@ -107,7 +107,7 @@ internal sealed class Migrator : IAsyncDisposable
         }
         catch (MigrationFailure failure)
         {
-            _lastConversion = (_handles.Source.Shared.State, HasFailed: true);
+            _lastConversion = (_handles.Source.Shared.Published, HasFailed: true);
             Refuse(failure.Message, failure.InnerException);
         }
         catch (InvalidDataException error)

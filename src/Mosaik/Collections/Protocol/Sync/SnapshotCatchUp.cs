@@ -120,7 +120,9 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private SharedFrame Request()
     {
         var canContinue = _retryDelay == InitialRetryDelay && Leader.IsExtended && !Host.Committed.Index.IsZero && !Host.IsUnloaded;
-        return canContinue
+
+        // An unloaded member cannot use the snapshot of a leader that has committed less, so it tells that leader its commit index first.
+        return canContinue || (Host.IsUnloaded && Buffered.LeaderCommit < Host.Committed.Index)
             ? SnapshotMessage.RequestFrame(Host.Committed, Host.LineageToSend, _replica.History?.CausalHistory)
             : SnapshotMessage.RequestFrame();
     }

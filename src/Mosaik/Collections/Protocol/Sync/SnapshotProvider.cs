@@ -112,6 +112,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         {
             if (host.IsSameEntry(last, sender, request.Lineage))
             {
+                host.AdoptCommit(last);
                 host.Resend(sender, last);
                 return;
             }

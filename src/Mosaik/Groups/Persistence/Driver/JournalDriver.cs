@@ -205,6 +205,9 @@ internal sealed class JournalDriver
         return IsFull || ((Journal.IsIdle || _recorder is { LacksRecovery: true }) && _recorder is not { IsWriting: true });
     }
 
+    /// <inheritdoc cref="JournalCore.Reclaim"/>
+    public void Reclaim() => _journal?.Core.Reclaim();
+
     /// <summary>Describes a failed read of this directory.</summary>
     public StorageException ToStorageException(IOException error) => _data.ToStorageException(Path, error);
 

@@ -9,6 +9,7 @@ internal sealed partial class JournalCore
     private SnapshotSaver? _saver;
     private SnapshotPoint _applied;
     private LogCursor _lastSnapshot;
+    private (LogCursor At, int Checkpoints) _reclaim;
     private TimeSpan _snapshotRetryAt;
     private Exception? _snapshotError;
 
@@ -39,6 +40,13 @@ internal sealed partial class JournalCore
         _saver = null;
     }
 
+    /// <summary>Compacts the journal before that is due. It takes two checkpoints, because each keeps the files of the previous one.</summary>
+    public void Reclaim()
+    {
+        if (_applied.Cursor != _reclaim.At && (_usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.Smallest))
+            _reclaim = (_applied.Cursor, _saver is null ? 2 : 3); // a snapshot in progress may still have the removed data
+    }
+
     private void PlanSnapshot(TimeSpan now)
     {
         if (_saver is { IsDiscarded: true } discarded)
@@ -59,8 +67,9 @@ internal sealed partial class JournalCore
             Jobs.Enqueue(job);
     }
 
-    private bool IsCompactionDue(TimeSpan now) => _usage.LogBytes >= CompactionThreshold && !_isClosing && now >= _snapshotRetryAt
-        && _applied is { IsConsistent: true, IsUnloaded: false } && !_applied.Cursor.Index.IsZero && _applied.Cursor != _lastSnapshot;
+    private bool IsCompactionDue(TimeSpan now) => !_isClosing && now >= _snapshotRetryAt
+        && _applied is { IsConsistent: true, IsUnloaded: false } && !_applied.Cursor.Index.IsZero
+        && (_reclaim.Checkpoints > 0 || (_usage.LogBytes >= CompactionThreshold && _applied.Cursor != _lastSnapshot));
 
     private SnapshotSaver BeginSnapshot()
     {
@@ -86,6 +95,8 @@ internal sealed partial class JournalCore
             changes.AddMetadata(_requested, since: _started);
         _saver = null;
         _lastSnapshot = saver.Point.Cursor;
+        if (_reclaim.Checkpoints > 0)
+            _reclaim.Checkpoints--;
         _isSealed = false;
         return new JournalJob.Checkpoint(changes, _requested, saver.Point, saver.Suffix, IsEntries: _machine is null);
     }

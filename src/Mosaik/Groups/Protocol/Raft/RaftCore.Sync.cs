@@ -82,6 +82,12 @@ internal sealed partial class RaftCore : ICatchUpHost
             _step.Send(bond, RaftFrames.ForwardCommand(commands, null, bond.IsExtended ? _term : null));
     }
 
+    void ISyncHost.AdoptCommit(LogCursor committed)
+    {
+        if (_settings.IsMajority && _leading is { } leading && committed.Term < _term && _log.Store.TermAt(committed.Index) == committed.Term)
+            _log.CommitUpTo(committed.Index.Value, leading.ProgressTracker);
+    }
+
     void ISyncHost.Resend(BondView to, LogCursor cursor) => _leading?.Resend(to, cursor);
 
     LogCursor? ISyncHost.LastSurvivingEntry(LogCursor snapshotCursor, UniqueId? lineage, LogCursor? shared) => _log.LastSurvivingEntry(snapshotCursor, lineage, shared);

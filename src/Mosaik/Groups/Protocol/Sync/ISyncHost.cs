@@ -60,6 +60,12 @@ internal interface ISyncHost
     /// </summary>
     void ProposeBefore(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
 
+    /// <summary>
+    /// On a new Majority leader, commits an entry of an earlier term that a member reports as committed. An unloaded member acknowledges
+    /// nothing until it gets a snapshot with that entry, and the quorum may depend on it.
+    /// </summary>
+    void AdoptCommit(LogCursor committed);
+
     /// <summary>On the leader, resends the entries after a cursor to one member. A long suffix is sent one page per request.</summary>
     void Resend(BondView to, LogCursor cursor);
 

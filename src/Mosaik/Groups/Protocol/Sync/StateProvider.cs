@@ -76,6 +76,8 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     private void Answer(BondView sender, StateMessage.Compare compare)
     {
         var isServed = IsServed(sender, compare);
+        if (isServed)
+            host.AdoptCommit(compare.Cursor);
 
         // The member cannot detect its rollback from the snapshot, which may have a higher index, so it is told the divergence point.
         if (!isServed && LogDivergence.Before(host, compare.Cursor) is { } shared)

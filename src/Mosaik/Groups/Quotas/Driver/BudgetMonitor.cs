@@ -19,6 +19,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     private const int RecoveredPercent = 75, CollectPercent = 95;
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200), PollInterval = TimeSpan.FromSeconds(5), CollectInterval = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan ReclaimInterval = TimeSpan.FromSeconds(30);
 
     private readonly Signal _signal = new(context.Scheduler, context.TimeProvider);
     private readonly HeapEstimator _heap = new();
@@ -27,7 +28,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     private readonly GuardedGauge _limit = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");
     private UsageReport? _announced;
     private long _recomputable;
-    private TimeSpan _measureDiskAt, _collectAt;
+    private TimeSpan _measureDiskAt, _collectAt, _reclaimAt;
     private volatile bool _isMeasuringDisk, _hasDiskFailed;
 
     private NodeBudget Budget => context.Budget;
@@ -74,6 +75,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
             {
                 MeasureHeap(probe, Array.Exists(drivers, static group => group.Quota.IsLoading));
                 MeasureDisk(probe);
+                ReclaimDisk(drivers);
             }
 
             foreach (var group in drivers.Where(static group => group.Quota.IsTooSmall))
@@ -124,6 +126,16 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
             (_hasDiskFailed, _isMeasuringDisk) = (job.Error is not null, false);
             _signal.Set();
         });
+    }
+
+    /// <summary>Only new writes make a compaction due, so the files of removed data would otherwise refuse those writes forever.</summary>
+    private void ReclaimDisk(GroupDriver[] drivers)
+    {
+        if (context.Data is not { } data || context.Now < _reclaimAt || !Budget.ShouldReclaimDisk(drivers.Length * data.Limits.Segments.Smallest))
+            return;
+        _reclaimAt = context.Now + ReclaimInterval;
+        foreach (var group in drivers)
+            group.ReclaimDisk();
     }
 
     private void Report(string resource, Usage usage, string fix)

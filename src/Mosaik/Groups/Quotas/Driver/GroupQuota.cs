@@ -4,6 +4,7 @@ using Mosaik.Groups.Protocol.Definitions;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Groups.Quotas.Protocol;
+using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Quotas.Driver;
 
@@ -17,7 +18,8 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     private volatile GroupSuspension? _tooSmall;
     private volatile bool _isLoading = true;
     private MemberUsage? _source;
-    private bool _isOnline, _isLearner;
+    private PeerId? _leader;
+    private bool _isOnline, _isLearner, _isUnloaded;
 
     public GroupSize Size => new(GroupSize.KeyOf(context.GroupId), Volatile.Read(ref _state), Volatile.Read(ref _stored));
 
@@ -34,6 +36,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     public void Update(RaftCore core, long logBytes, bool isCompacted, long diskBytes)
     {
         (_isOnline, _isLoading, _isLearner) = (core.Online, core.IsCatchingUp, context.RequiresQuorum && !core.IsVoter);
+        (_leader, _isUnloaded) = (core.Leader, core.IsUnloaded);
         var state = (machine?.StateBytes ?? 0) + (isCompacted ? 0 : logBytes);
         if (state != _state)
             context.Metrics.State(state);
@@ -61,7 +64,8 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_state, size.Memory);
 
         // Writers do not obey the quota of a learner, so a learner also stops when the group outgrows it.
-        var cause = mustFetch || _isLearner ? FindShortage(size) : null;
+        // An unloaded voter had the state, and only appears to be far behind.
+        var cause = (mustFetch && !_isUnloaded) || _isLearner ? FindShortage(size) : null;
         Budget.Incoming.Set(ref _incoming, mustFetch && cause is null ? size.Memory - _state : 0);
         return _tooSmall = cause is null ? null : _tooSmall ?? new(SuspensionKind.Rejoining, cause) { LacksState = true };
     }
@@ -90,13 +94,25 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         if (!isSame)
             _members = [.. bonds.ToArray().Select(bond => MemberUsage.Of(bond.Peer, context.GroupId) with { MayVote = MayVote(bond), Name = bond.Extension?.Profile.Name })];
 
-        // Only a bonded member is believed. A suspended replica has no bonds, so it follows that member in the catalog.
+        // Only the leader is believed, because a stale member may still hold data that was removed. A suspended replica has no bonds, so it
+        // follows that member in the catalog.
         if (_tooSmall is null)
-            _source = isSame ? _source : _members.MaxBy(static member => member.Size?.Memory ?? 0);
+            _source = FindLeader();
         else if (_source is null || !context.Discovery.Driver.State.Signed.TryGetValue(_source.Entry.Id, out var entry))
             _source = null;
         else if (entry.Version.IsNewerThan(_source.Entry.Version))
             _source = MemberUsage.Of(entry, context.GroupId);
+    }
+
+    private MemberUsage? FindLeader()
+    {
+        foreach (var member in _members)
+        {
+            if (member.Entry.Id == _leader)
+                return member;
+        }
+
+        return null;
     }
 
     private bool MayVote(BondConnection bond) => !context.RequiresQuorum || bond.Extension?.Role == GroupRole.Voter;

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Quotas.Driver;
 internal sealed class NodeBudget
 {
     private readonly QuotaSetting _diskSetting;
-    private long _inFlight, _memoryLimit, _otherHeap, _diskLimit, _files;
+    private long _inFlight, _memoryLimit, _otherHeap, _diskLimit, _files, _free;
 
     /// <summary>A null setting stands for the default.</summary>
     public NodeBudget(QuotaSetting? memory, QuotaSetting? disk, IResourceProbe? probe)
@@ -88,8 +88,14 @@ internal sealed class NodeBudget
         Volatile.Write(ref _memoryLimit, limit);
     }
 
+    /// <summary>Whether old files fill the disk quota, and the volume has room for two checkpoints that add the given segments each.</summary>
+    public bool ShouldReclaimDisk(long segmentBytes) => Disk.Percent >= Usage.WarningPercent
+        && Volatile.Read(ref _files) > (QuotaRules.DiskCopies - 1) * Stored.Bytes
+        && Volatile.Read(ref _free) > 2 * (Stored.Bytes + History.Bytes + segmentBytes);
+
     public void OnDiskMeasured(long free, long files)
     {
+        Volatile.Write(ref _free, free);
         Volatile.Write(ref _files, files);
         Volatile.Write(ref _diskLimit, _diskSetting.Of(Math.Min(free, Usage.Unlimited) + files, 100));
     }

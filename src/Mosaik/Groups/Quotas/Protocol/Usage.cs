@@ -18,6 +18,9 @@ internal readonly record struct Usage(long Used, long Limit)
 
     public long Percent => 100 * Used / Math.Max(1, Limit);
 
+    /// <summary>The change of the room that peers need to learn of.</summary>
+    public long Step => Math.Max(Room / 4, Limit / 256);
+
     public static string TextOf(long bytes) => bytes switch
     {
         < 1 << 20 => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1024.0:0.#} KiB"),
@@ -26,7 +29,7 @@ internal readonly record struct Usage(long Used, long Limit)
     };
 
     /// <summary>Whether peers need this value. The steps become smaller as the room does, so a node far below its quota is quiet.</summary>
-    public bool DiffersFrom(Usage announced) => Math.Abs(Room - announced.Room) > Math.Max(Math.Min(Room, announced.Room) / 4, Limit / 256);
+    public bool DiffersFrom(Usage announced) => Math.Abs(Room - announced.Room) > Math.Min(Step, announced.Step);
 
     public override string ToString() => $"{TextOf(Used)} of {TextOf(Limit)}";
 }

@@ -78,7 +78,10 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long OtherHeap, IRe
         return Memory.DiffersFrom(announced.Memory) || Disk.DiffersFrom(announced.Disk) || HasResized(this, announced) || HasResized(announced, this);
 
         bool HasResized(UsageReport one, UsageReport other) => one.Groups.Any(group =>
-            Math.Abs(group.Memory - (other.Find(group.Key) ?? other.Groups[^1]).Memory) > Math.Max(step, group.Memory / 16));
+            Math.Abs(group.Memory - (other.Find(group.Key) ?? other.Groups[^1]).Memory) > Math.Min(Math.Max(step, group.Memory / 16), MaxStepOf(group)));
+
+        // Writers subtract a group's unannounced growth from the room. If that could use up the room, they would stop, and no report would follow.
+        long MaxStepOf(GroupSize group) => Math.Min(Memory.Step, group.Stored > 0 ? Disk.Step / QuotaRules.DiskCopies : long.MaxValue);
     }
 
     private static bool TryRead(ref PostcardReader reader, out long bytes)
