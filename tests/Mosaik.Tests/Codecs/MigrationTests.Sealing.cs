@@ -77,6 +77,23 @@ public sealed partial class MigrationTests
     });
 
     [Fact]
+    public void Readiness_reports_a_seal_that_waits_for_a_missing_voter() => _stored.Run(async () =>
+    {
+        var (hosts, _) = await FirstReleaseAsync();
+        await HasAsync(await DeployAsync(hosts, Declared), 10);
+        Assert.False(Mentions(hosts[0], "is sealed"));
+        await _stored.CutAsync(hosts);
+
+        await RollBackAsync(hosts[..2]);
+        await World.DelayAsync(30);
+
+        Assert.Equal((true, true), (hosts[0].Node.CheckReadiness().IsReady, Mentions(hosts[0], "is sealed")));
+        hosts[2].Disk = _stored.NewDisk();
+        await RollBackAsync(hosts[2..]);
+        await World.UntilAsync(() => !Mentions(hosts[0], "is sealed"), 120, "the replacement removes the seal");
+    });
+
+    [Fact]
     public void A_rollback_that_replaces_every_voter_unseals_the_source() => _stored.Run(async () =>
     {
         var (hosts, old) = await FirstReleaseAsync(hasDisks: false);

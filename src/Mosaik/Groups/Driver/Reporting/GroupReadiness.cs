@@ -9,6 +9,10 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// <summary>Collects the inputs of the <see cref="ReadinessRule"/> for one group, including the rule's earlier results. Thread-safe.</summary>
 internal sealed class GroupReadiness(GroupsContext context, GroupInstance group) : IReadinessComponent
 {
+    // The node stays ready, because only the rest of the rollback removes the seal.
+    private static readonly ComponentReadiness Sealed = new(
+        ComponentState.AwaitingReplicas, "is sealed by a migration, and rejects writes until all its voters are connected and none declares that migration");
+
     private readonly Lock _lock = new();
     private readonly TimeSpan _openedAt = context.Now;
     private bool _wasReady;
@@ -47,7 +51,8 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             _wasReady |= verdict.State == ComponentState.Ready;
             _previous = verdict;
             _bootstrappingSince = verdict.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
-            return verdict;
+            var isBlocked = AffectsReadiness && facts.Core is { IsSealed: true, CanVote: true } && !group.Driver.Context.Seal.IsHeld;
+            return isBlocked && verdict.State == ComponentState.Ready ? Sealed : verdict;
         }
     }
 

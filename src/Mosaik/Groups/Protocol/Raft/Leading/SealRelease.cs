@@ -9,6 +9,9 @@ internal sealed class SealRelease
 
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
+    /// <summary>Whether a migration on this node needs the seal. Any thread may read it.</summary>
+    public bool IsHeld => Volatile.Read(ref _holders) > 0;
+
     /// <summary>An absent voter may still run the migration, so its silence is no agreement.</summary>
     public static bool IsAgreed(VoterSet voters, GroupMember self, BondTable bonds, TimeSpan now)
     {
@@ -27,7 +30,7 @@ internal sealed class SealRelease
     /// <summary>Whether to send the agreement now. The first one waits, because a migration opens its source before it holds the seal.</summary>
     public bool TakeRequest(bool isSealed, TimeSpan now)
     {
-        var (agrees, isDue) = (isSealed && Volatile.Read(ref _holders) == 0, now >= NextDeadline);
+        var (agrees, isDue) = (isSealed && !IsHeld, now >= NextDeadline);
         NextDeadline = !agrees ? TimeSpan.MaxValue : isDue || NextDeadline == TimeSpan.MaxValue ? now + Interval : NextDeadline;
         return agrees && isDue;
     }
