@@ -13,7 +13,8 @@ internal static class EvidenceScenarios
 
     public static IWorld World { get; } = new ScenarioWorldKind(
         "deployments/evidence", "an idle voter, an unknown disk, a foreign snapshot, a learner between two histories, and the journal's level marker",
-        RecoverBesideIdleVoterAsync, JoinAfterVoterCrashAsync, OfferForeignSnapshotAsync, ShareLearnerAsync, CompactAfterActivationAsync);
+        RecoverBesideIdleVoterAsync, JoinAfterVoterCrashAsync, OfferForeignSnapshotAsync, ShareLearnerAsync, CompactAfterActivationAsync,
+        RestartLeaderEmptyAsync);
 
     /// <summary>The only remaining copy of a write is on a running node that has closed the group.</summary>
     private static async Task RecoverBesideIdleVoterAsync(ScenarioWorld world)
@@ -99,5 +100,20 @@ internal static class EvidenceScenarios
         while (only.Folder.List().Any(segments.Contains))
             await only.WriteAsync("b");
         world.Require(!LegacyJournalReader.CanRead(only.Folder), Refused, "the compacted journal does not show the activation");
+    }
+
+    /// <summary>The leader returns with its peer id and an empty volume before its term has ended. That is no proof of a second history.</summary>
+    private static async Task RestartLeaderEmptyAsync(ScenarioWorld world)
+    {
+        world.Replicas = 2;
+        var (all, learner) = (await world.DeployAsync(), world.Create(static instance => instance.Role = GroupRole.Learner));
+        await world.StartAsync(learner);
+        await learner.WriteAsync("a");
+        var leader = all.Single(static voter => voter.Group.IsLeader);
+        await world.CrashAsync(leader);
+        leader.Volume.Mount(isEmpty: true, world.Time);
+        await world.StartAsync(leader);
+        await world.PassAsync(5);
+        world.Require(learner.State == "a1", Kept, "the learner has discarded its state");
     }
 }

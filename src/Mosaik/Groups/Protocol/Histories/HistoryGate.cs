@@ -106,7 +106,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     public void EndStep(TimeSpan now, RaftEffects effects)
     {
         Refresh(now, effects);
-        var leader = core.Role != RaftRole.Leader && core.Leader is { } id && _peers.TryGetValue(id, out var peer) ? peer : null;
+        var leader = FindLeader();
         if (!IsServing)
             _servingSince = 0;
         else if (leader?.Claim is { ServingSince: > 0 and var since })
@@ -200,6 +200,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private Peer? Find(PeerId id, long bond) => _peers.TryGetValue(id, out var peer) && peer.Bond == bond ? peer : null;
 
+    // A leader that restarts without its log can reconnect before its term ends. It has the same peer id, but is another member.
+    private Peer? FindLeader() => core.FollowedLeader is { } leader && _peers.TryGetValue(leader.PeerId, out var peer) && peer.Member == leader ? peer : null;
+
     private HistoryYield YieldTo(Peer winner) => new(winner.Member.PeerId, Claim.Id, _hasWrites, AwaitsData: winner.Claim?.HasWrites != false);
 
     private bool HasClaim(GroupMember voter) =>
@@ -212,7 +215,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             (_history, _hasWrites) = (null, false);
         if (_history is null || !_hasWrites)
         {
-            var leader = core.Leader is { } id && _peers.TryGetValue(id, out var peer) && peer is { IsHidden: false, IsNew: false }
+            var leader = FindLeader() is { IsHidden: false, IsNew: false } peer
                 && peer.Claim is { } claim && IsConnectable(HistoryRule.Compare(Claim, self, claim, peer.Member)) ? claim.History : null;
 
             // A member with committed entries needs proof that they belong to that history, which is a common voter.

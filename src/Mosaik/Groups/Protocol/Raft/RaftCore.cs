@@ -116,6 +116,9 @@ internal sealed partial class RaftCore
     /// <summary>The known leader: this node, or the accepted sender of AppendEntries.</summary>
     public PeerId? Leader => _leading is not null ? _settings.Self : _following?.Member.PeerId;
 
+    /// <summary>The leader that this node follows, including its incarnation; null unless this node is a follower.</summary>
+    public GroupMember? FollowedLeader => _following?.Member;
+
     /// <summary>Whether this node leads, or follows with a verified log, and the group has enough voters for writes.</summary>
     public bool Online => IsInSync && !IsMinority;
 
