@@ -236,7 +236,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     }
 
     // Every leader that commits the same bootstrap entry derives the same id, and the incarnations in the entry make that id random.
-    private UniqueId? IdOfBootstrapEntry() => log.TryGet(LogIndex.One, out var entry) ? UniqueId.Hash(entry.Bytes.Span) : default(UniqueId?);
+    // The step that commits the entry may also compact it, so the hash of the previous step is kept then.
+    private UniqueId? IdOfBootstrapEntry() => !log.Available.Start.IsZero ? _candidate
+        : log.TryGet(LogIndex.One, out var entry) ? UniqueId.Hash(entry.Bytes.Span) : default(UniqueId?);
 
     private static bool IsConnectable(HistoryRelation relation) => relation is HistoryRelation.Compatible or HistoryRelation.Same;
 
