@@ -6,13 +6,14 @@ namespace Mosaik.Groups.Quotas.Driver;
 internal sealed class NodeBudget
 {
     private readonly QuotaSetting _diskSetting;
-    private long _inFlight, _memoryLimit, _otherHeap, _diskLimit, _files;
+    private long _inFlight, _memoryLimit, _otherHeap, _diskLimit, _files, _free;
 
     /// <summary>A null setting stands for the default.</summary>
     public NodeBudget(QuotaSetting? memory, QuotaSetting? disk, IResourceProbe? probe)
     {
         (Probe, _diskSetting, IsConfigured) = (probe, disk ?? new(null, 100), memory is { IsOff: false } || disk is { IsOff: false });
-        _memoryLimit = MemoryQuota = (memory ?? new(null, QuotaRules.DefaultMemoryPercent)).Of(probe?.HeapLimit, QuotaRules.MaxHeapPercent);
+        _memoryLimit = MemoryQuota = memory?.Of(probe?.HeapLimit, QuotaRules.MaxHeapPercent)
+            ?? (probe is null ? Usage.Unlimited : QuotaRules.DefaultMemoryQuota(probe.HeapLimit));
         _diskLimit = _diskSetting.Of(null, 100);
         (State, History, Recomputable, Caches, Stored, Incoming) = (New(), New(), New(), New(), New(), New());
 
@@ -87,8 +88,14 @@ internal sealed class NodeBudget
         Volatile.Write(ref _memoryLimit, limit);
     }
 
+    /// <summary>Whether old files fill the disk quota, and the volume has room for two checkpoints that add the given segments each.</summary>
+    public bool ShouldReclaimDisk(long segmentBytes) => Disk.Percent >= Usage.WarningPercent
+        && Volatile.Read(ref _files) > (QuotaRules.DiskCopies - 1) * Stored.Bytes
+        && Volatile.Read(ref _free) > 2 * (Stored.Bytes + History.Bytes + segmentBytes);
+
     public void OnDiskMeasured(long free, long files)
     {
+        Volatile.Write(ref _free, free);
         Volatile.Write(ref _files, files);
         Volatile.Write(ref _diskLimit, _diskSetting.Of(Math.Min(free, Usage.Unlimited) + files, 100));
     }
