@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>One node entry, or one empty slot, of a network's records in the DHT.</summary>
+/// <summary>One row of the <c>mosaik dht</c> output: a node that is published in the DHT, an invalid record, or an empty slot.</summary>
 internal sealed record DhtListingEntry
 {
     private const long LatestMicroseconds = 253_402_300_799_000_000; // the end of the year 9999
@@ -23,7 +23,7 @@ internal sealed record DhtListingEntry
     /// <summary>The number of peers that the node reported.</summary>
     public int? Peers { get; init; }
 
-    /// <summary>Reads the entries of a network's shared record.</summary>
+    /// <summary>Reads the shared record, which is a single DHT item that lists several nodes of the network.</summary>
     public static async Task<DhtListingEntry[]> ReadSharedAsync(DhtNode dht, NetworkId network, CancellationToken cancellation)
     {
         var record = new SharedRecord(network);
@@ -34,7 +34,7 @@ internal sealed record DhtListingEntry
             : [new DhtListingEntry { Problem = "malformed record", WrittenAt = TimeOf(item) }];
     }
 
-    /// <summary>Reads the 16 slots of the Rust-compatible scheme.</summary>
+    /// <summary>Reads the Rust-compatible format, which consists of 16 DHT items (slots) with one node each.</summary>
     public static Task<DhtListingEntry[]> ReadSlotsAsync(DhtNode dht, NetworkId network, CancellationToken cancellation) =>
         Task.WhenAll(SlotRecord.Of(network).Select(async slot =>
         {
@@ -54,7 +54,8 @@ internal sealed record DhtListingEntry
         await dht.GetMostRecentAsync(key.PeerId.ToByteArray(), cancellation);
 
     /// <summary>
-    /// Nodes use the write time as the sequence number. Anyone who knows the network name can write any number, so the range is checked.
+    /// Returns an item's write time, which nodes store in the sequence number. Returns null if the number is out of range, because anyone
+    /// who knows the network name can write arbitrary values.
     /// </summary>
     private static DateTimeOffset? TimeOf(MutableItem item) => item.Sequence is >= 0 and < LatestMicroseconds
         ? DateTimeOffset.UnixEpoch.AddTicks(item.Sequence * TimeSpan.TicksPerMicrosecond)

@@ -7,7 +7,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>The node that a command runs on. It starts from the command's options and shuts down gracefully.</summary>
+/// <summary>
+/// The local node that a CLI command uses. It is configured from the command's options, and shuts down gracefully when the command
+/// finishes.
+/// </summary>
 internal sealed class Node
 {
     private const string DataProperty = "NetworkOptions.DataDirectory";
@@ -35,7 +38,7 @@ internal sealed class Node
 
     public NodeSettings Settings { get; }
 
-    /// <summary>Completes when the address is ready to be shared and has been printed.</summary>
+    /// <summary>Completes when the node's address is ready to be shared and, if the command shows the address, has been printed.</summary>
     public Task AddressPrinted { get; }
 
     public StreamId Stream => Parsed.GetRequiredValue(NodeOptions.Stream);
@@ -81,7 +84,8 @@ internal sealed class Node
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
-            // Ctrl+C or SIGTERM: the node has left gracefully. A script has to know whether the work was done.
+            // Ctrl+C or SIGTERM was received, and the node has shut down gracefully. If the command had a task to finish, report a failure
+            // so that scripts can detect the interruption.
             return settings.Goal is { } goal ? throw new ToolException($"interrupted before {goal}") : ExitCode.Success;
         }
         catch (MosaikConfigurationException error) when (error.Message.Contains(DataProperty, StringComparison.Ordinal))
@@ -114,8 +118,8 @@ internal sealed class Node
     }
 
     /// <summary>
-    /// Runs the command, and fails it if the node fails, because it could otherwise wait indefinitely. A command that ignores cancellation,
-    /// for example because nothing reads its output, is abandoned after <see cref="StopTimeout"/>.
+    /// Runs the command. If the node fails, cancels the command and throws, because the command could otherwise wait indefinitely. A
+    /// command that does not respond to Ctrl+C, for example because its output is blocked, is abandoned after <see cref="StopTimeout"/>.
     /// </summary>
     private static async Task<int> RunCommandAsync(
         Network network, Func<CancellationToken, Task<int>> command, CancellationToken cancellation)

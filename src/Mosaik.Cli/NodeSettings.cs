@@ -31,7 +31,7 @@ internal sealed record NodeSettings
     /// <summary>Addresses to bind.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
 
-    /// <summary>The seed nodes (<c>ID@HOST:PORT</c>), which are contacted at startup and whenever they are lost.</summary>
+    /// <summary>The seed nodes (<c>ID@HOST:PORT</c>). The node contacts them at startup, and again after losing contact.</summary>
     public IReadOnlyList<string> BootstrapPeers { get; init; } = [];
 
     public bool Mdns { get; init; }
@@ -66,8 +66,8 @@ internal sealed record NodeSettings
     public bool ShowsAddress { get; init; } = true;
 
     /// <summary>
-    /// Completes the error message "interrupted before …". Null for a long-running command, which exits successfully when it is
-    /// interrupted.
+    /// The text that follows "interrupted before" in the error message when the command is interrupted, such as "the peers were listed".
+    /// Null for a long-running command, which exits successfully when interrupted.
     /// </summary>
     public string? Goal { get; init; }
 
@@ -94,8 +94,8 @@ internal sealed record NodeSettings
     };
 
     /// <summary>
-    /// Reads the settings of a read-only command, whose node is an observer. A node that has no way to discover peers can only be a seed
-    /// node for others, so it joins as a member.
+    /// Reads the settings for a read-only command, which normally joins as an observer that other nodes do not list. If no discovery method
+    /// is configured, other nodes must connect to this node, so it joins as a regular node instead.
     /// </summary>
     public static NodeSettings ForObserver(ParseResult parsed)
     {
@@ -104,7 +104,7 @@ internal sealed record NodeSettings
         return settings with { Discovery = settings.Discovery with { IsObserver = canDiscover } };
     }
 
-    /// <summary>Returns a copy that measures the round-trip time to every node.</summary>
+    /// <summary>Returns a copy of the settings that enables round-trip time measurement for all peers.</summary>
     public NodeSettings WithRoundTrips() => this with { Discovery = Discovery with { RttProbe = RttProbe.Always } };
 
     /// <summary>Reads the discovery intervals from the command line.</summary>

@@ -15,7 +15,9 @@ internal sealed class PeerChanges
 
     /// <summary>Returns the peers that have changed, and records them as printed.</summary>
     /// <param name="peers">The current peers.</param>
-    /// <param name="describePath">Describes the current path to a peer. Null means unknown, which is not a change.</param>
+    /// <param name="describePath">
+    /// Describes the current network path to a peer. If it returns null (unknown), the path is treated as unchanged.
+    /// </param>
     public IEnumerable<(PeerInfo Peer, bool IsNew, bool HasEntryChanged, string? NewPath)> Update(IEnumerable<PeerInfo> peers, Func<PeerId, string?> describePath)
     {
         foreach (var peer in peers)

@@ -61,7 +61,7 @@ internal sealed class PeerTable(LocalNode local, NetworkOverview overview)
         ("node.unresponsiveSince", OverviewJson.TextOf(OutageOf(peer.Id)?.Since)),
         ("node.reason", OutageOf(peer.Id) is { } outage ? Phrases.Reason(outage.Why) : null));
 
-    /// <summary>Describes the path to a peer, or why it is unreachable. Returns null while that is unknown.</summary>
+    /// <summary>Describes the network path to a peer, or the reason why the peer is unreachable. Returns null if neither is known yet.</summary>
     public string? DescribePath(PeerId peer) => _nodes.GetValueOrDefault(peer) switch
     {
         null or { State: NodeState.Unknown } => null,

@@ -17,7 +17,8 @@ internal static class Program
     // Response files are disabled, because a name, secret or element may start with @.
     private static readonly ParserConfiguration ParserSettings = new() { ResponseFileTokenReplacer = null };
 
-    // These request help, unless the command accepts them as an argument, such as a path in a set.
+    // Windows-style help switches. They are treated as --help only if the command does not consume them as an argument, because "/h" could
+    // also be a key or a set element.
     private static readonly string[] HelpWithSlash = ["/?", "/h"];
 
     private static readonly RootCommand Root = CreateRoot();
@@ -25,7 +26,7 @@ internal static class Program
     /// <summary>Runs a command line, and converts each expected error to one line on stderr and an exit code.</summary>
     /// <param name="args">The command line.</param>
     /// <param name="variables">The environment.</param>
-    /// <param name="output">Receives help, and results that need no node.</param>
+    /// <param name="output">Receives help text and command output.</param>
     /// <param name="errors">Receives error messages.</param>
     /// <param name="stop">Requests a graceful shutdown.</param>
     public static async Task<int> RunAsync(
@@ -115,7 +116,7 @@ internal static class Program
         return root;
     }
 
-    /// <summary>Returns the names of a command and its parents, such as <c>map</c>, <c>set</c>.</summary>
+    /// <summary>Returns the command names from the top level down, such as <c>["map", "set"]</c> for <c>mosaik map set</c>.</summary>
     private static IEnumerable<string> PathOf(Command command) =>
         command is RootCommand ? [] : PathOf(command.Parents.OfType<Command>().First()).Append(command.Name);
 }

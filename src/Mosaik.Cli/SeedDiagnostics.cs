@@ -9,16 +9,20 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli;
 
 /// <summary>
-/// Diagnoses why no peer was found. A command times out sooner than a connection attempt, so the log does not explain an unresponsive peer
-/// yet.
+/// Probes the seed nodes to explain why no peer was found. The log cannot provide the explanation, because a command times out before its
+/// connection attempts do.
 /// </summary>
 internal static class SeedDiagnostics
 {
-    /// <summary>The timeout is short because the command has already waited. The probe only looks for an explicit error.</summary>
+    /// <summary>
+    /// The time limit for one probe. It is short because the command has already timed out, and the probe only needs to catch immediate
+    /// errors such as a wrong network key.
+    /// </summary>
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Creates the error for a command that found no peer, with the result of probing each <c>--peer</c> or advice on how to specify one.
+    /// Creates the error for a command that found no peer. The message contains the probe result for each <c>--peer</c>. If no seed node
+    /// was specified, the message explains how to add one.
     /// </summary>
     public static async Task<ToolException> NoPeersErrorAsync(Node node, TimeSpan wait, CancellationToken cancellation)
     {

@@ -4,15 +4,15 @@ using Mosaik.Cli.Consoles;
 namespace Mosaik.Cli;
 
 /// <summary>
-/// Opens stdout so that a write to a closed pipe fails, which lets <c>mosaik sub … | head -1</c> exit. The stream of <see cref="Console"/>
-/// silently ignores such writes.
+/// Opens stdout so that a write to a closed pipe throws, which lets <c>mosaik sub … | head -1</c> exit. The default <see cref="Console"/>
+/// stream silently ignores such writes.
 /// </summary>
 internal static class StandardOutput
 {
     private const int StdoutDescriptor = 1;
 
     /// <summary>Opens stdout without a buffer.</summary>
-    /// <remarks>A closed stdout fails only on a write, because some commands have no output.</remarks>
+    /// <remarks>If stdout is closed, the error is deferred until the first write, because some commands produce no output.</remarks>
     public static Stream Open()
     {
         try
@@ -39,8 +39,8 @@ internal static class StandardOutput
     public static bool HasNoReader(Exception error) => error is IOException failure && SystemConsole.Current.HasNoReader(failure);
 
     /// <summary>
-    /// Returns null unless stdout is a pipe. A file may be shared with other programs, and a <see cref="FileStream"/> would overwrite what
-    /// they append.
+    /// Opens stdout if it is a pipe, and otherwise returns null. Regular files are excluded because a <see cref="FileStream"/> tracks its
+    /// own position, and would overwrite data that other programs append to the same file.
     /// </summary>
     private static FileStream? OpenPipe()
     {

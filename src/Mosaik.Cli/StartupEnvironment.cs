@@ -4,8 +4,8 @@ using System.Text.Unicode;
 namespace Mosaik.Cli;
 
 /// <summary>
-/// Inspects the variables, standard streams and arguments that the process was started with. Detecting the faults that the runtime hides
-/// requires <c>/proc</c>.
+/// Inspects the environment variables, standard streams and arguments that the process was started with. The .NET runtime hides closed
+/// standard streams and invalid UTF-8 arguments, so those checks work only where <c>/proc</c> exists.
 /// </summary>
 internal static class StartupEnvironment
 {
@@ -18,9 +18,9 @@ internal static class StartupEnvironment
         .ToDictionary(StringComparer.Ordinal);
 
     /// <summary>
-    /// Whether a standard stream was closed at startup, as by <c>&gt;&amp;-</c>. The runtime has then reused its descriptor, so a read
-    /// would hang and a write would go to the wrong file. The close-on-exec flag reveals this, because an inherited descriptor cannot have
-    /// it.
+    /// Whether a standard stream was closed when the process started, for example with <c>&gt;&amp;-</c>. In that case the runtime reuses
+    /// the descriptor number for another file, so a read would hang and a write would go to the wrong file. A reused descriptor is
+    /// recognized by its close-on-exec flag, which an inherited descriptor never has.
     /// </summary>
     public static bool IsClosed(int descriptor)
     {

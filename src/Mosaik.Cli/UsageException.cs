@@ -2,7 +2,7 @@ using System.CommandLine;
 
 namespace Mosaik.Cli;
 
-/// <summary>The command line, or an environment variable or file that sets an option, is invalid.</summary>
+/// <summary>Thrown for an invalid command line, or for an invalid option value in an environment variable or file.</summary>
 internal sealed class UsageException(string message) : Exception(message)
 {
     /// <summary>Returns the first parse error as one line.</summary>

@@ -41,6 +41,6 @@ internal static class Verbosity
         _ => LogLevel.Trace,
     };
 
-    /// <summary>How often -v was given; <c>-vv</c> counts twice.</summary>
+    /// <summary>Returns the number of <c>-v</c> flags; <c>-vv</c> counts as two.</summary>
     private static int CountOf(OptionResult? verbose) => verbose?.IdentifierTokenCount ?? 0;
 }

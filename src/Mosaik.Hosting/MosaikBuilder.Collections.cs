@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting;
 
-/// <content>Collections.</content>
+/// <content>Registers collections and caches.</content>
 public sealed partial class MosaikBuilder
 {
     /// <summary>Adds a replicated map, injected as <see cref="Map{TKey, TValue}"/>.</summary>

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting;
 
-/// <content>Groups.</content>
+/// <content>Registers Raft groups.</content>
 public sealed partial class MosaikBuilder
 {
     /// <summary>
@@ -15,16 +15,16 @@ public sealed partial class MosaikBuilder
     /// <c>Mosaik:DataDirectory</c> is set.
     /// </summary>
     /// <param name="name">
-    /// The group's name in this application, in its configuration and in <c>mosaik top</c>. The name is part of the
-    /// group id only if the group has no key of its own.
+    /// The name that identifies the group in this application, in the configuration and in <c>mosaik top</c>. The name affects the group id
+    /// only if no group key is specified.
     /// </param>
     /// <param name="machine">
     /// Creates the state machine in its initial state. It is called again whenever the state is rebuilt.
     /// </param>
     /// <param name="configure">Changes the options read from the configuration. Null leaves them unchanged.</param>
     /// <param name="key">
-    /// The group key to use if the configuration has none. With <c>Mosaik:Key</c> it is optional, because the name is
-    /// used instead.
+    /// The group key to use if the configuration has none. Optional if the network key (<c>Mosaik:Key</c>) is set; the group key is then
+    /// derived from the group's name.
     /// </param>
     /// <typeparam name="TCommand">The type of the commands that change the state.</typeparam>
     /// <typeparam name="TQuery">The type of the queries.</typeparam>
@@ -66,14 +66,14 @@ public sealed partial class MosaikBuilder
     /// <param name="name">The group's name in this application and in its configuration.</param>
     /// <param name="configure">Changes the options read from the configuration. Null leaves them unchanged.</param>
     /// <param name="key">
-    /// The group key to use if the configuration has none. With <c>Mosaik:Key</c> it is optional, because the name is
-    /// used instead.
+    /// The group key to use if the configuration has none. Optional if the network key (<c>Mosaik:Key</c>) is set; the group key is then
+    /// derived from the group's name.
     /// </param>
     /// <returns>This builder.</returns>
     public MosaikBuilder AddGroup(string name, Func<GroupOptions, GroupOptions>? configure = null, GroupKey? key = null) =>
         Add("group", name, starter => starter.Network.Groups.Join(options: OptionsOf(starter, name, configure), key: KeyOf(starter, name, key)), WithLeadership);
 
-    /// <summary>Adds access to the group's leadership, for state machines with or without replies.</summary>
+    /// <summary>Returns a copy of the component that exposes the group's leadership to leader-only services.</summary>
     private static NodeComponent WithLeadership<TCommand, TQuery, TResult>(
         NodeComponent component, Func<IServiceProvider, Group<TCommand, TQuery, TResult>> find) => component with
         {
@@ -81,8 +81,10 @@ public sealed partial class MosaikBuilder
         };
 
     /// <summary>
-    /// With a network key, the group key can be derived from the name, because unauthorized nodes cannot join the network. It does not
-    /// depend on the network key, so the group's data survives key rotation. Callers read the options first, which rejects a misspelled key.
+    /// Returns the group key from the configuration or from <paramref name="key"/>. If neither is set and the network has a network key,
+    /// the group key is derived from the group's name, which is safe because unauthorized nodes cannot join. The network key is not an
+    /// input to the derivation, so the group's data survives key rotation. Call <c>OptionsOf</c> first, so that a misspelled <c>Key</c>
+    /// setting is reported as unknown.
     /// </summary>
     private static GroupKey KeyOf(NodeStarter starter, string name, GroupKey? key) =>
         SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null) ?? key
@@ -98,7 +100,10 @@ public sealed partial class MosaikBuilder
         return configure?.Invoke(options) ?? options;
     }
 
-    /// <summary>The format of one collection or group. If it names the node's format, the node's serializer options apply to it.</summary>
+    /// <summary>
+    /// Reads the <c>Format</c> setting of a collection or group. If the setting matches the node's default format, returns the node's
+    /// format instance so that its serializer options are used.
+    /// </summary>
     private static DatumFormat? FormatOf(NodeStarter starter, SettingsSection section) =>
         section.Value("Format", FormatText.Parse, null) is var format && format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
 

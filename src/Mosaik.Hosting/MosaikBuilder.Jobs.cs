@@ -5,7 +5,7 @@ using Mosaik.Jobs;
 
 namespace Mosaik.Hosting;
 
-/// <content>Work queues.</content>
+/// <content>Registers work queues.</content>
 public sealed partial class MosaikBuilder
 {
     /// <summary>Registers a durable <see cref="WorkQueue{T}"/> for background jobs or events. It requires <c>Mosaik:Replicas</c>.</summary>
@@ -23,7 +23,8 @@ public sealed partial class MosaikBuilder
             options = configure?.Invoke(options) ?? options;
             options.Validate();
 
-            // This process's consumer groups must also receive jobs that it enqueues before their workers have started.
+            // Declare the local workers' consumer groups when opening the queue, so that those groups also receive jobs that are enqueued
+            // before the workers start.
             var groups = options.ConsumerGroups.Union(registration.Workers.Select(static worker => worker.Options.ConsumerGroup), StringComparer.Ordinal);
             return starter.Network.Jobs.WorkQueue<T>(name, options with { ConsumerGroups = [.. groups] });
         });

@@ -3,7 +3,7 @@ using Mosaik.Streams;
 
 namespace Mosaik.Hosting;
 
-/// <content>Streams.</content>
+/// <content>Registers stream producers and consumers.</content>
 public sealed partial class MosaikBuilder
 {
     /// <summary>Adds a producer that publishes to a stream, injected as <see cref="Producer{T}"/>.</summary>

@@ -11,9 +11,9 @@ namespace Mosaik.Hosting;
 
 /// <summary>Registers a node's groups, collections and streams for dependency injection.</summary>
 /// <remarks>
-/// All of them are opened when the host starts, so a replica participates even before anything injects them. Each named
-/// service can also be injected with <c>[FromKeyedServices("name")]</c>, which is required if several have the same
-/// type. If several nodes in one host use the same name, <c>"key:name"</c> selects the service of the node with that
+/// Every registered group, collection and stream is opened when the host starts, so the replica participates even before the service is
+/// first injected. Each service can also be injected by name with <c>[FromKeyedServices("name")]</c>, which is required if several services
+/// have the same type. If several nodes in one host register the same name, use <c>"key:name"</c>, where <c>key</c> is the node's service
 /// key.
 /// </remarks>
 public sealed partial class MosaikBuilder
@@ -28,8 +28,8 @@ public sealed partial class MosaikBuilder
     public IServiceCollection Services { get; }
 
     /// <summary>
-    /// Sets the serialization format of all collections, caches, streams, broadcasts and groups of the application whose options name none.
-    /// The setting <c>Mosaik:Format</c> does the same for JSON with default options.
+    /// Sets the default serialization format for the application's collections, caches, streams, broadcasts and groups. To use JSON with
+    /// default serializer options, you can set <c>Mosaik:Format</c> in the configuration instead.
     /// </summary>
     /// <example>
     /// <code>builder.Services.AddMosaik("shop").UseFormat(DatumFormat.Json(ShopJson.Default)).AddMap&lt;string, Basket&gt;("baskets");</code>
@@ -92,7 +92,8 @@ public sealed partial class MosaikBuilder
     }
 
     /// <summary>
-    /// Registers a component as a service keyed by its name. It also resolves without a key if no other component has its type.
+    /// Registers a component as a keyed service, with its name as the key. The component can also be resolved without a key if it is the
+    /// only component of its type.
     /// </summary>
     private MosaikBuilder Add<T>(
         string kind, string name, Func<NodeStarter, T> open, Func<NodeComponent, Func<IServiceProvider, T>, NodeComponent>? describe = null)

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Configuration;
 using Mosaik.Collections;
 using Mosaik.Hosting.Driver;
 
-// Applications that register services already import this namespace.
+// The namespace deliberately differs from the folder, so that applications need no additional using directive.
 #pragma warning disable IDE0130
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130
@@ -13,8 +13,8 @@ namespace Microsoft.Extensions.DependencyInjection;
 public static class MosaikConfigurationExtensions
 {
     /// <summary>
-    /// Adds a replicated string map as a configuration source, with keys such as <c>Checkout:IsNew</c>. The
-    /// configuration reloads on every change. This requires a call to <c>services.AddMosaik("name")</c>, in any order.
+    /// Adds a replicated string map as a configuration source, with keys such as <c>Checkout:IsNew</c>. The configuration reloads on every
+    /// change. You must also call <c>services.AddMosaik("name")</c>, either before or after this method.
     /// </summary>
     /// <remarks>
     /// The host starts with the values from its other sources, and does not report ready until it has applied the map's

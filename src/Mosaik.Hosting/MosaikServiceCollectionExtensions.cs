@@ -3,7 +3,7 @@ using Mosaik;
 using Mosaik.Hosting;
 using Mosaik.Hosting.Driver;
 
-// Applications that register services already import this namespace.
+// The namespace deliberately differs from the folder, so that applications need no additional using directive.
 #pragma warning disable IDE0130
 namespace Microsoft.Extensions.DependencyInjection;
 #pragma warning restore IDE0130

@@ -8,7 +8,7 @@ using Mosaik.Networking;
 
 namespace Mosaik.Hosting;
 
-/// <summary>Adds workers and recurring jobs to a work queue. <see cref="MosaikBuilder.AddWorkQueue{T}"/> returns it.</summary>
+/// <summary>Adds workers and recurring jobs to a work queue. Returned by <see cref="MosaikBuilder.AddWorkQueue{T}"/>.</summary>
 /// <typeparam name="T">The type of the jobs' payload.</typeparam>
 public sealed class WorkQueueBuilder<T>
 {
@@ -17,11 +17,15 @@ public sealed class WorkQueueBuilder<T>
 
     internal WorkQueueBuilder(IServiceCollection services, WorkQueueRegistration<T> registration) => (_services, _registration) = (services, registration);
 
-    /// <summary>Runs a worker in every replica while the host runs. Each attempt has its own dependency injection scope.</summary>
+    /// <summary>
+    /// Runs a worker on every replica while the host is running. Each attempt to process a job has its own dependency injection scope.
+    /// </summary>
     /// <typeparam name="TWorker">The handler. It is registered as a scoped service, unless it is already registered.</typeparam>
     /// <param name="concurrency">The maximum number of jobs that each replica runs concurrently.</param>
-    /// <param name="consumerGroup">The consumer group. Each group receives every job, so give each subscribing service its own.</param>
-    /// <param name="configure">Changes the other options, such as the retries.</param>
+    /// <param name="consumerGroup">
+    /// The consumer group. Each group receives every job, so use a separate group for each subscribing service.
+    /// </param>
+    /// <param name="configure">Changes the remaining worker options, such as the retry policy.</param>
     /// <returns>This builder.</returns>
     /// <exception cref="InvalidOperationException">The consumer group already has a worker in this application.</exception>
     public WorkQueueBuilder<T> AddWorker<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TWorker>(

@@ -10,8 +10,9 @@ namespace Mosaik.Ui;
 
 /// <summary>Decides whether a request may use the dashboard.</summary>
 /// <remarks>
-/// A request cannot prove that it is local: with its default settings, nginx forwards requests from the loopback address, addresses them to
-/// that address, and adds no header. Local requests are therefore trusted only in the Development environment.
+/// A proxied request can be indistinguishable from a local request. By default, nginx connects from the loopback address, sets the Host
+/// header to that address, and adds no forwarding header. Requests that appear local are therefore trusted only in the Development
+/// environment.
 /// </remarks>
 internal sealed partial class DashboardGuard
 {
@@ -38,7 +39,10 @@ internal sealed partial class DashboardGuard
         return "The dashboard requires authorization outside the Development environment. Add RequireAuthorization or AllowAnonymous to MapMosaikUi.";
     }
 
-    /// <summary>Evaluates the policy here, because nothing detects a pipeline in which the authorization middleware has not applied it.</summary>
+    /// <summary>
+    /// Evaluates the fallback policy explicitly. If the authorization middleware is missing from the pipeline, ASP.NET Core silently
+    /// ignores the fallback policy, so this class cannot assume that the policy was enforced.
+    /// </summary>
     private static async Task<bool> SatisfiesAsync(HttpContext context, AuthorizationPolicy fallback) =>
         context.User.Identity?.IsAuthenticated == true && context.RequestServices.GetService<IAuthorizationService>() is { } authorization
         && (await authorization.AuthorizeAsync(context.User, context, fallback).ConfigureAwait(false)).Succeeded;

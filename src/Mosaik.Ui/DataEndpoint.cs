@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Ui;
 
-/// <summary>Answers the requests of the data browser.</summary>
+/// <summary>Handles HTTP requests for the data browser, a read-only page that shows the contents of collections.</summary>
 /// <param name="names">The collections that the application has exposed.</param>
 /// <param name="key">The service key of the node.</param>
 internal sealed class DataEndpoint(string[] names, string? key)
@@ -22,7 +22,8 @@ internal sealed class DataEndpoint(string[] names, string? key)
         return response.WriteAsync(body, context.RequestAborted);
     }
 
-    // ASP.NET Core refuses to run an endpoint with authorization metadata unless the authorization middleware has checked the request.
+    // Checking the metadata is sufficient: ASP.NET Core refuses to run an endpoint with authorization metadata unless the authorization
+    // middleware has checked the request.
     public static bool IsAuthorized(Endpoint? endpoint) =>
         endpoint is not null && endpoint.Metadata.GetMetadata<IAuthorizeData>() is not null && endpoint.Metadata.GetMetadata<IAllowAnonymous>() is null;
 

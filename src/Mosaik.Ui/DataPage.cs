@@ -8,7 +8,7 @@ using Mosaik.Monitoring.Driver;
 
 namespace Mosaik.Ui;
 
-/// <summary>Renders the data browser. The page has no script, and every text that comes from data or from the request is encoded.</summary>
+/// <summary>Renders the data browser. The page contains no scripts, and all text from collections or from the request is HTML-encoded.</summary>
 /// <param name="names">The collections that can be browsed.</param>
 /// <param name="name">The selected collection.</param>
 /// <param name="search">The search text.</param>

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Ui;
 
-/// <summary>Answers the requests of the jobs page.</summary>
+/// <summary>Handles HTTP requests for the jobs page, which shows work queues and lets operators requeue or remove dead letters.</summary>
 /// <param name="key">The service key of the node.</param>
 internal sealed class JobsEndpoint(string? key)
 {
@@ -16,7 +16,7 @@ internal sealed class JobsEndpoint(string? key)
         var (request, response) = (context.Request, context.Response);
         (response.Headers.CacheControl, response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
 
-        // With "no-referrer", a browser would hide the origin of the page's own forms.
+        // Use "same-origin" because, with "no-referrer", browsers send "Origin: null" with form posts, which IsSameOrigin would reject.
         (response.Headers.ContentSecurityPolicy, response.Headers["Referrer-Policy"]) = (DataPage.Policy, "same-origin");
         var queues = context.RequestServices.GetRequiredKeyedService<Network>(key).Jobs.Opened;
         var queue = queues.Find(open => open.Name == (request.Query["queue"].FirstOrDefault() ?? open.Name));

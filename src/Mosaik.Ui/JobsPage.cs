@@ -5,7 +5,7 @@ using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Ui;
 
-/// <summary>Renders one work queue. The page has no script, and every text that comes from a job is encoded.</summary>
+/// <summary>Renders the jobs page for one work queue. The page contains no scripts, and all text from jobs is HTML-encoded.</summary>
 internal sealed class JobsPage(JobDriver queue)
 {
     private const int MaxRows = 100, MaxValueLength = 500;

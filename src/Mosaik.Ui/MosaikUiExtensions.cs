@@ -4,7 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Mosaik;
 using Mosaik.Ui;
 
-// Web applications import this namespace by default.
+// The namespace deliberately differs from the folder, so that web applications need no additional using directive.
 #pragma warning disable IDE0130
 namespace Microsoft.AspNetCore.Builder;
 #pragma warning restore IDE0130
@@ -14,10 +14,10 @@ public static class MosaikUiExtensions
 {
     /// <summary>Maps a dashboard that shows the health of the application's network and suggests fixes for its problems.</summary>
     /// <remarks>
-    /// <para>The dashboard is read-only. It shows names, addresses and statistics, but never application data. With <c>RequireAuthorization</c>
-    /// or a fallback policy, authorized users can open it. With <c>AllowAnonymous</c>, everyone can. With neither, it responds with 403 to all
-    /// requests, except in the Development environment to direct requests from this host that are addressed to <c>localhost</c>.</para>
-    /// <para>The node monitors the network from the first request until ten minutes after the last request.</para>
+    /// <para>The dashboard is read-only. It shows names, addresses and statistics, but never application data. With
+    /// <c>RequireAuthorization</c> or a fallback policy, authorized users can open it. With <c>AllowAnonymous</c>, everyone can. Otherwise
+    /// the dashboard responds with 403. The one exception is the Development environment, which allows local, unproxied requests to
+    /// <c>localhost</c>.</para> <para>The node monitors the network from the first request until ten minutes after the last request.</para>
     /// </remarks>
     /// <example>
     /// <code>app.MapMosaikUi("/mosaik").RequireAuthorization("operators");</code>
@@ -40,14 +40,14 @@ public static class MosaikUiExtensions
 
     /// <summary>Maps a read-only data browser with search and paging for some of the node's collections.</summary>
     /// <remarks>
-    /// The browser shows keys and values, so it responds with 403 unless you add <c>RequireAuthorization</c>, also in the Development
-    /// environment. It reads the local copy of a collection that the node has open.
+    /// The data browser shows keys and values, so it responds with 403 unless you add <c>RequireAuthorization</c>, even in the Development
+    /// environment. It reads the node's local copy of each collection, so the collection must be open on the node.
     /// </remarks>
     /// <example>
     /// <code>app.MapMosaikData("/mosaik/data", ["customers", "stock"]).RequireAuthorization("operators");</code>
     /// </example>
     /// <param name="endpoints">The application. Its services must include a <see cref="Network"/>.</param>
-    /// <param name="pattern">The path of the browser.</param>
+    /// <param name="pattern">The path of the data browser.</param>
     /// <param name="collections">The names of the collections to show. No other collection can be read.</param>
     /// <param name="key">The key that was passed to <c>AddKeyedMosaik</c>, or null for the node that <c>AddMosaik</c> registered.</param>
     /// <returns>A builder for conventions such as authorization.</returns>
@@ -64,8 +64,14 @@ public static class MosaikUiExtensions
             : throw new ArgumentException("Name at least one collection, and use no empty name.", nameof(collections));
     }
 
-    /// <summary>Maps a page with the backlog, running jobs and dead letters of the node's work queues, on which operators can requeue and remove dead letters.</summary>
-    /// <remarks>The page shows payloads, so it responds with 403 unless you add <c>RequireAuthorization</c>, also in the Development environment.</remarks>
+    /// <summary>
+    /// Maps a page that shows the backlog, running jobs and dead letters of the node's work queues. Operators can use the page to requeue
+    /// and remove dead letters.
+    /// </summary>
+    /// <remarks>
+    /// The page shows job payloads, so it responds with 403 unless you add <c>RequireAuthorization</c>, even in the Development
+    /// environment.
+    /// </remarks>
     /// <example>
     /// <code>app.MapMosaikJobs("/mosaik/jobs").RequireAuthorization("operators");</code>
     /// </example>

@@ -76,7 +76,10 @@ public sealed partial class Network
     /// <summary>Creates a node's subsystems in startup order.</summary>
     private static IEnumerable<ISubsystem> Compose(Network network) => Compose(network, static n => n.CreateGossip());
 
-    /// <summary>Creates the subsystems with a custom gossip. If the factory returns null, catalog syncs keep peers alive instead.</summary>
+    /// <summary>
+    /// Creates the subsystems with a custom gossip implementation. If <paramref name="createGossip"/> returns null, gossip is disabled and
+    /// peer entries are refreshed by catalog synchronization instead.
+    /// </summary>
     internal static IEnumerable<ISubsystem> Compose(Network network, Func<Network, IGossip?> createGossip) =>
     [
         network.AddDiscovery(network._options.Discovery.IsObserver ? null : createGossip(network)), .. network.AddSearches(), network.AddStreams(),
@@ -113,12 +116,15 @@ public sealed partial class Network
         return driver;
     }
 
-    /// <summary>Registers the ways in which peers that are not configured may appear after startup.</summary>
+    /// <summary>
+    /// Configures the initial sync to wait for peers that are not known in advance: peers found through DNS, mDNS or the DHT, and peers
+    /// that know this node from an earlier run and may connect to it.
+    /// </summary>
     private void ExpectUnconfiguredPeers(InitialSyncTracker contacts)
     {
         contacts.LooksForPeers = _options.Mdns || _options.DhtNodes.Count > 0 || DnsSeeds.Any();
 
-        // The first mDNS query is sent after 0.7 s, and may be lost.
+        // For mDNS, wait 2.5 s, because the first query is sent after 0.7 s and may be lost.
         if (_options.Mdns || _options.DhtNodes.Count > 0)
             contacts.ExpectSearch(_options.DhtNodes.Count > 0 ? InitialSyncTracker.ResponseTimeout : TimeSpan.FromSeconds(2.5));
         var hasStableId = _options.SecretKey is not null || _data is not null;
@@ -128,7 +134,7 @@ public sealed partial class Network
             contacts.ExpectInboundPeers();
     }
 
-    /// <summary>Creates the configured seed searches: DNS, mDNS and the DHT.</summary>
+    /// <summary>Creates the subsystems that search for peers through DNS, mDNS and the DHT, as configured.</summary>
     private IEnumerable<ISubsystem> AddSearches()
     {
         (PeerId, DnsEndPoint)[] hosts = [.. SeedsWithId.SelectMany(static p => p.Hosts.Select(host => (p.Known.Id, host))).Distinct()];
@@ -160,7 +166,7 @@ public sealed partial class Network
             : new SharedRecordSearch(Local, Discovery.Driver, dht, LoggerOf("Discovery"));
     }
 
-    /// <summary>Only logs unknown interface names, because an interface may appear later.</summary>
+    /// <summary>Logs the configured network interfaces that do not exist. This is not an error, because an interface may appear later.</summary>
     private void CheckInterfaces(IReadOnlyList<string> wanted)
     {
         if (wanted.Count == 0 || LocalInterfaces.Names() is not { Count: > 0 } names)

@@ -4,19 +4,20 @@ using Mosaik.Discovery.Protocol.Readiness;
 
 namespace Mosaik;
 
-/// <content>Whether a node can serve requests.</content>
+/// <content>Checks whether the node can serve requests.</content>
 public sealed partial class Network
 {
-    /// <summary>A node may have thousands of groups, which mostly fail together.</summary>
+    /// <summary>The maximum number of components to list. A node may have thousands of groups, which usually fail at the same time.</summary>
     private const int MaxReasons = 16;
 
     /// <summary>Checks whether every open group, collection, cache and broadcast of this node can serve calls. Does not block.</summary>
     /// <remarks>
-    /// A node is not ready before it holds its data and has settled as a voter, or while a quorum is lost. A group that has never been
-    /// bootstrapped, because too few replicas have opened it, leaves the node ready so that a roll-out can complete. To exclude a part, set
-    /// <c>AffectsReadiness</c> in its options to false. The health checks of a host use this method.
+    /// A node is not ready until it has loaded its data and any pending promotion to voter has completed. It is also not ready while a
+    /// group has lost its quorum. A new group that is still waiting for enough replicas to bootstrap does not affect readiness, so that a
+    /// rolling deployment can complete. To exclude a component from the check, set <c>AffectsReadiness</c> to false in its options. The
+    /// health checks that <c>AddMosaik</c> registers call this method.
     /// </remarks>
-    /// <returns>The state at this moment.</returns>
+    /// <returns>The node's current readiness.</returns>
     public NodeReadiness CheckReadiness() => CheckReadiness(static _ => true);
 
     /// <summary>Checks the readiness of the selected components.</summary>
@@ -45,8 +46,8 @@ public sealed partial class Network
     }
 
     /// <summary>
-    /// Returns the configuration faults that may explain why this node is not ready. Refused clients are excluded, because anyone can
-    /// connect.
+    /// Returns the configuration faults that may explain why this node is not ready. Rejected incoming connections are excluded, because
+    /// they could come from anyone and do not indicate a local problem.
     /// </summary>
     private IEnumerable<string> CausesOf(ReadinessContext node, bool missesPeers)
     {

@@ -7,7 +7,10 @@ namespace Mosaik;
 /// <content>Shuts the node down.</content>
 public sealed partial class Network
 {
-    /// <summary>The fractions of <see cref="NetworkOptions.ShutdownTimeout"/> after which the next step starts regardless.</summary>
+    /// <summary>
+    /// The deadlines of the shutdown phases, as fractions of <see cref="NetworkOptions.ShutdownTimeout"/>. When a deadline passes, the next
+    /// phase starts even if the current phase has not finished.
+    /// </summary>
     private const double LingerShare = 0.4, VoteHandoverShare = 0.5, DepartureShare = 0.8, DisposalShare = 0.95;
 
     private void Fail(string component, Exception cause)
@@ -35,15 +38,16 @@ public sealed partial class Network
 
     /// <summary>Notifies peers while the links still work, and then stops the subsystems in reverse startup order.</summary>
     /// <remarks>
-    /// Application code may block a step, for example a predicate that waits for a database. Each step therefore runs in its own task, part
-    /// of the timeout is reserved for the last steps, and unfinished steps are abandoned.
+    /// Application callbacks can block a shutdown step, for example a peer filter that waits for a database. Each step therefore runs in
+    /// its own task and is abandoned at its deadline, which reserves time for the remaining steps.
     /// </remarks>
     private async Task StopAsync(bool isGraceful, Exception? cause)
     {
         var startedAt = _options.TimeProvider.GetTimestamp();
         if (isGraceful && _streams is { } streams && streams.MustLinger())
         {
-            // Broadcast listeners connect to the sender, so wait for them while connections are still accepted.
+            // Receivers of a broadcast connect to the sender. Before refusing new connections, give receivers that are still connecting
+            // some time to get the messages that were already sent.
             using var lingering = Until(VoteHandoverShare, _abort.Token);
             await WaitOrAbandon(RunStep("broadcasts", () => streams.LingerAsync(_options.ShutdownTimeout * LingerShare)), lingering.Token).ConfigureAwait(false);
         }

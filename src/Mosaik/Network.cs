@@ -86,10 +86,13 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     /// <summary>The identity and address of this node.</summary>
     public LocalNode Local { get; }
 
-    /// <summary>Gets the node's clock. A library that uses it, <see cref="Scheduler"/> and <see cref="Random"/> also runs in a simulation.</summary>
+    /// <summary>
+    /// Gets the node's clock. To make your own code run in a simulation, use this property, <see cref="Scheduler"/> and
+    /// <see cref="Random"/> instead of the system's equivalents.
+    /// </summary>
     public TimeProvider TimeProvider => _options.TimeProvider;
 
-    /// <summary>Gets the scheduler on which the node runs its tasks. Work on it must not block.</summary>
+    /// <summary>Gets the scheduler on which the node runs its tasks. Tasks on this scheduler must not block.</summary>
     public TaskScheduler Scheduler => _options.Scheduler;
 
     /// <summary>Gets the node's source of random numbers.</summary>
@@ -119,7 +122,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     public NetworkCollections Collections =>
         _collections ?? throw new InvalidOperationException("This node was started without groups.");
 
-    /// <summary>The open instances of all data types.</summary>
+    /// <summary>The registry of open replicated data structures, such as collections and work queues.</summary>
     internal ServiceRegistry Services => Collections.Services;
 
     /// <summary>Provides durable work queues for background jobs and events.</summary>
@@ -195,7 +198,10 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         }
     }
 
-    /// <summary>Creates the node and binds its sockets. The metrics endpoint opens first, so that it misses no measurement.</summary>
+    /// <summary>
+    /// Creates the node and binds its sockets. The metrics endpoint is opened first, so that it captures the measurements made during
+    /// startup.
+    /// </summary>
     private static async ValueTask<Network> CreateAsync(NetworkId networkId, NetworkOptions options)
     {
         var metrics = options.PrometheusEndpoint is { } endPoint
@@ -227,12 +233,12 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         Discovery.SyncWithAsync(address, cancellationToken);
 
     /// <summary>
-    /// Stops the node without a leave notification, and returns without waiting. Peers see their links close with code
-    /// 102, and then either no response or code 0.
+    /// Stops the node without a leave notification, and returns without waiting. Peers see their open links close with code 102
+    /// (cancelled). Later attempts to reach the node either get no response or fail with code 0 (endpoint shut down).
     /// </summary>
     public void Abort()
     {
-        _abort.Cancel(); // also cuts a graceful leave short
+        _abort.Cancel(); // also interrupts a graceful shutdown that is in progress
         BeginStop(isGraceful: false, cause: null);
     }
 
@@ -291,8 +297,8 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Waits until the node has started, has an address and, if relays are configured, is connected to one. The timeout is measured from
-    /// binding. The node starts to announce itself when it comes online, even after the timeout.
+    /// Waits until the node is online, which requires an address and, if relays are configured, a relay connection. The timeout starts when
+    /// the sockets are bound. If the wait times out, the node still starts announcing itself as soon as it comes online.
     /// </summary>
     private async ValueTask WaitUntilOnlineAsync(CancellationToken cancellationToken)
     {
@@ -308,7 +314,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
             }
             catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
             {
-                online.TrySetResult(); // the node stopped first, which also cancels the start
+                online.TrySetResult(); // the node stopped before coming online, which also cancels the startup
             }
             catch (Exception e)
             {
@@ -325,7 +331,8 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
-            // With a zero timeout, do not warn that the relay is late. The relay client logs its own failures.
+            // A zero timeout means that the application chose not to wait for a relay, so no warning is needed. The relay client logs its
+            // own failures.
             var awaitedRelay = Local.StopWaitingForRelay();
             if (awaitedRelay && _options.OnlineTimeout == TimeSpan.Zero)
                 return;

@@ -23,9 +23,8 @@ namespace Mosaik;
 public sealed record NetworkOptions
 {
     /// <summary>
-    /// A display name for this node, at most 64 characters. It is not authenticated and does not have to be unique. A
-    /// node with an explicit name also requests the names of the peers that it works with, and uses them in its log.
-    /// Null (the default) uses the host name.
+    /// A display name for this node, at most 64 characters. The name is not authenticated and does not have to be unique. If a name is set,
+    /// the node also requests the names of its connected peers and uses them in its log. Null (the default) uses the host name.
     /// </summary>
     public string? Name { get; init; }
 
@@ -50,21 +49,22 @@ public sealed record NetworkOptions
     public string? PreviousKey { get; init; }
 
     /// <summary>
-    /// The number of voters: groups and collections without an explicit <see cref="Safety"/> use <see cref="Safety.Majority(int)"/> with it.
-    /// Set it on all nodes; it can change later. With null (the default) they use <see cref="Safety.Available"/>.
+    /// The number of voters. Groups and collections without an explicit <see cref="Safety"/> use <see cref="Safety.Majority(int)"/> with
+    /// this number. Set the same value on all nodes; the value can be changed later. Null (the default) selects
+    /// <see cref="Safety.Available"/> instead.
     /// </summary>
     public int? Replicas { get; init; }
 
     /// <summary>
-    /// The failure domain in which this node runs, such as an availability zone or a rack. Groups with a fixed number of voters spread them
-    /// over the zones of their members. Zones are compared as exact text. Null (the default) means that the zone is unknown.
+    /// The failure domain in which this node runs, such as an availability zone or a rack. A group with a fixed number of voters
+    /// distributes the voters across its members' zones. Zone names must match exactly. Null (the default) means that the zone is unknown.
     /// </summary>
     public string? Zone { get; init; }
 
     /// <summary>
-    /// The id of the existing cluster that this node belongs to, as <c>mosaik status</c> and the log show it. Set it after the first deployment.
-    /// The node is then not ready outside that cluster, and it bootstraps a new group only if it has the data of an existing one. With null
-    /// (the default), nodes that find no cluster create an empty one.
+    /// The id of the existing cluster that this node belongs to, as shown by <c>mosaik status</c> and in the log. Set it after the first
+    /// deployment. The node then reports ready only as part of that cluster, and bootstraps a new group only if it already holds the data
+    /// of an existing group. With null (the default), nodes that find no cluster create a new, empty cluster.
     /// </summary>
     public string? ClusterId { get; init; }
 
@@ -77,7 +77,8 @@ public sealed record NetworkOptions
 
     /// <summary>
     /// The disk space that the data directory may use: a percentage of the available space, a size such as <c>2GiB</c>, or <c>off</c>. Null
-    /// (the default) means all available space. Data counts five times, which is its peak during log compaction.
+    /// (the default) means all available space. Data is charged against the quota at five times its size, because log compaction can
+    /// temporarily need that much space.
     /// </summary>
     public string? DiskQuota { get; init; }
 
@@ -93,7 +94,10 @@ public sealed record NetworkOptions
     /// and must not be shared with another node. It is created if it does not exist. Null (the default) keeps all state
     /// in memory.
     /// </summary>
-    /// <remarks>With a quorum, a write is acknowledged after its fsync. With <c>Safety.Available</c>, the fsync follows the acknowledgement.</remarks>
+    /// <remarks>
+    /// In a quorum-based safety mode, a write is acknowledged after it has been flushed to disk (fsync). With <c>Safety.Available</c>, a
+    /// write is acknowledged first and flushed afterwards.
+    /// </remarks>
     public string? DataDirectory { get; init; }
 
     /// <summary>
@@ -104,8 +108,8 @@ public sealed record NetworkOptions
     public RelayMode Relay { get; init; } = RelayMode.Disabled;
 
     /// <summary>
-    /// The access token for the private relays in <see cref="Relay"/>. It is never sent to relays that only peers use.
-    /// Null (the default) sends no token.
+    /// The access token for the private relays in <see cref="Relay"/>. The token is never sent to other relays, such as those that peers
+    /// advertise. Null (the default) sends no token.
     /// </summary>
     public string? RelayToken { get; init; }
 
@@ -180,9 +184,8 @@ public sealed record NetworkOptions
         ["router.bittorrent.com:6881", "dht.transmissionbt.com:6881", "dht.libtorrent.org:25401", "relay.pkarr.org:6881"];
 
     /// <summary>
-    /// How long <see cref="Network.StartAsync(NetworkId, NetworkOptions?, CancellationToken)"/> waits for the node to
-    /// come online. With zero, it does not wait, and the node publishes its relay once a relay has responded. The
-    /// default is 5 seconds.
+    /// How long <see cref="Network.StartAsync(NetworkId, NetworkOptions?, CancellationToken)"/> waits for the node to come online. With
+    /// zero, startup does not wait, and the node advertises its relay address later, once a relay has responded. The default is 5 seconds.
     /// </summary>
     public TimeSpan OnlineTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
@@ -202,8 +205,8 @@ public sealed record NetworkOptions
     public TaskScheduler Scheduler { get; init; } = TaskScheduler.Default;
 
     /// <summary>
-    /// The source of all of the node's randomness. It must be cryptographically secure outside of tests, as the default
-    /// is.
+    /// The node's random number generator. Outside of tests it must be cryptographically secure. The default is
+    /// <see cref="RandomSource.Cryptographic"/>.
     /// </summary>
     public RandomSource Random { get; init; } = RandomSource.Cryptographic;
 
@@ -292,7 +295,7 @@ public sealed record NetworkOptions
     /// <summary>The disk and its limits. Tests use in-memory disks and small limits.</summary>
     internal DiskSetup Disk { get; init; } = new();
 
-    /// <summary>Replaces the measurements of the heap and the volume, for tests.</summary>
+    /// <summary>Replaces the measurement of memory and disk usage, for tests.</summary>
     internal IResourceProbe? Resources { get; init; }
 
     /// <summary>

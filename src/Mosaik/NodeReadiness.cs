@@ -6,15 +6,18 @@ public sealed class NodeReadiness
     internal NodeReadiness(bool isReady, IReadOnlyList<string> reasons, IReadOnlyList<string> restartReasons) =>
         (IsReady, Reasons, RestartReasons) = (isReady, reasons, restartReasons);
 
-    /// <summary>Whether the node may receive requests, and a rolling update may replace the next replica. Use it for a readiness probe.</summary>
+    /// <summary>
+    /// Whether the node can serve requests, which also means that a rolling update can proceed to the next replica. Use this value for a
+    /// readiness probe.
+    /// </summary>
     public bool IsReady { get; }
 
     /// <summary>Whether the node has stopped, or has a fault that a restart of the process can fix. Use it for a liveness probe.</summary>
     public bool NeedsRestart => RestartReasons.Count > 0;
 
     /// <summary>
-    /// Why the node is not ready, as sentences. A ready node lists the groups that wait for more replicas. The sentences name groups and
-    /// peer addresses, but no paths or secrets.
+    /// The reasons why the node is not ready, as full sentences. If the node is ready, the list describes any groups that are still waiting
+    /// for more replicas. The text may contain group names and peer addresses, but never file paths or secrets.
     /// </summary>
     public IReadOnlyList<string> Reasons { get; }
 

@@ -7,10 +7,10 @@ internal static class BenchMessage
 {
     public const int MinLength = 17;
 
-    /// <summary>The phase of the last message of a run.</summary>
+    /// <summary>The phase value that marks the last message of a run.</summary>
     public const byte End = 2;
 
-    /// <summary>The phase of the messages after the warm-up.</summary>
+    /// <summary>The phase value that marks the measured messages, which follow the warm-up.</summary>
     public const byte Measured = 1;
 
     public static void Write(Span<byte> message, long number, long timestamp, byte phase)

@@ -39,8 +39,8 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
             var now = Stopwatch.GetTimestamp();
             if (rate > 0 && start + (long)(i * ticksPerMessage) > now)
             {
-                // Messages that become due during the delay are stamped with its end, so that the delay is not measured as latency. Waiting
-                // behind a slow send is.
+                // Messages that become due during this delay are timestamped with the time at which the delay completes, so the delay does
+                // not count as latency. Time spent waiting for a slow send does count as latency.
                 await Task.Delay(Tick, cancellation).ConfigureAwait(false);
                 var end = Stopwatch.GetTimestamp();
                 while (start + (long)(i * ticksPerMessage) <= end && Stopwatch.GetElapsedTime(start) < duration)
@@ -60,6 +60,6 @@ internal sealed class BenchSender(Producer<byte[]> producer, int size, int rate)
     private ValueTask WriteAsync(long due, byte phase, CancellationToken cancellation)
     {
         BenchMessage.Write(_message, _number++, due, phase);
-        return producer.WriteAsync(_message, cancellation); // the buffer is reusable: with one subscriber, it is encoded before this returns
+        return producer.WriteAsync(_message, cancellation); // safe to reuse: with one subscriber, WriteAsync encodes the buffer before returning
     }
 }

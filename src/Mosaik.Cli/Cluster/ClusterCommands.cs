@@ -60,7 +60,7 @@ internal static class ClusterCommands
             node.Parsed.InvocationConfiguration.Output.WriteLine(line);
     }
 
-    /// <summary>Shows the risks, and returns only if the operator accepts them.</summary>
+    /// <summary>Prints the risks and asks the operator to confirm, unless <c>--yes</c> was passed. Throws if the operator declines.</summary>
     public static async Task ConfirmAsync(ParseResult parsed, IEnumerable<string> risks, CancellationToken cancellation)
     {
         var (errors, word) = (parsed.InvocationConfiguration.Error, parsed.CommandResult.Command.Name);
@@ -75,7 +75,10 @@ internal static class ClusterCommands
             throw new ToolException("the change was not confirmed, so nothing was changed; use --yes in scripts");
     }
 
-    /// <summary>Sends one request and reports a failure, so that one group does not keep the others from being repaired.</summary>
+    /// <summary>
+    /// Sends a repair request for one group. On failure, prints the error and returns false instead of throwing, so that the remaining
+    /// groups are still repaired.
+    /// </summary>
     public static async Task<bool> TryAsync(Node node, MemberReport group, Func<Task<string?>> request)
     {
         string? problem;

@@ -5,7 +5,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Cluster;
 
-/// <summary><c>mosaik cluster recover</c>: promotes the best running survivor of each group that has lost its quorum.</summary>
+/// <summary>
+/// <c>mosaik cluster recover</c>: for each group that has lost its quorum, selects one surviving member and makes it the only voter.
+/// </summary>
 internal static class ClusterRecoverCommand
 {
     public static Command Create() => ClusterCommands.Create(
@@ -21,7 +23,7 @@ internal static class ClusterRecoverCommand
             throw new ToolException($"{(lost == 0 ? "every group has a reachable quorum" : "no group can be recovered")}, so nothing was changed");
         await ClusterCommands.ConfirmAsync(node.Parsed, RisksOf(session, chosen), cancellation);
 
-        // Voters may have returned while the operator was reading.
+        // Plan again, because missing voters may have come back while the confirmation prompt was open.
         var (current, recovered) = (await PlanAsync(session, cancellation), new List<GroupId>());
         foreach (var survivor in chosen.Select(static step => step.Member))
         {
@@ -79,6 +81,9 @@ internal static class ClusterRecoverCommand
         }
     }
 
-    /// <summary>The plan for one group. Member is the survivor, or any member if there is none. A group that has a Blocker is skipped.</summary>
+    /// <summary>
+    /// The recovery plan for one group. <c>Member</c> is the member to promote, or an arbitrary member if none qualifies. <c>Blocker</c> is
+    /// the reason for skipping the group, or null if the group can be recovered.
+    /// </summary>
     private sealed record Step(MemberReport Member, RecoveryPlan Plan, string? Blocker);
 }

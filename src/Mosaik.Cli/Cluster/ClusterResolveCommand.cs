@@ -6,7 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Cluster;
 
-/// <summary><c>mosaik cluster resolve</c>: lists conflicting histories, and keeps one side.</summary>
+/// <summary>
+/// <c>mosaik cluster resolve</c>: lists the groups whose members have conflicting log histories (split brain). With <c>--keep</c>, keeps
+/// the selected history and discards the others.
+/// </summary>
 internal static class ClusterResolveCommand
 {
     private const string Older = "older", Younger = "younger";
@@ -45,7 +48,8 @@ internal static class ClusterResolveCommand
             return ExitCode.Unhealthy;
         }
 
-        // Groups often depend on each other, so the operator decides whether some of them are resolved without the rest.
+        // Groups often depend on each other, so change nothing unless every conflict can be resolved. The operator can still resolve a
+        // single group by naming it.
         foreach (var conflict in conflicts)
         {
             if ((conflict.Kept is { Members.Count: > 0 } ? session.BlockerOf(conflict.AnyMember) : $"no running member matches --keep {choice}") is { } blocker)
@@ -62,7 +66,7 @@ internal static class ClusterResolveCommand
         var (current, resolved) = (await FindAsync(session, cancellation), new List<GroupId>());
         foreach (var (anyMember, plan, kept) in conflicts)
         {
-            // Another operator may have chosen the other side while this one was reading.
+            // Another operator may have resolved the conflict differently while the confirmation prompt was open.
             var isUnchanged = current.Exists(now => now.AnyMember.Group == anyMember.Group && now.Kept?.Id == kept?.Id);
             if (await ClusterCommands.TryAsync(
                 node, anyMember, async () => isUnchanged && kept is not null ? await session.Client.KeepAsync(plan, kept, cancellation) : "its histories have changed in the meantime"))

@@ -18,17 +18,20 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
 
     public Node Node => node;
 
-    /// <summary>The nodes that were running at the last survey.</summary>
+    /// <summary>The nodes that were running during the last call to <see cref="SurveyAsync"/>.</summary>
     public PeerId[] Running { get; private set; } = [];
 
     public ClusterClient Client => field ??= new ClusterClient(node.Network.Local, KeyOf);
 
     public string NameOf(PeerId peer) => _watcher.Overview.NameOf(peer);
 
-    /// <summary>Whether the text is the name of a node, or at least six digits of its id.</summary>
+    /// <summary>Whether <paramref name="text"/> is the peer's name, or a prefix of the peer's id with at least six digits.</summary>
     public bool IsNamed(PeerId peer, string text) => NameOf(peer) == text || (text.Length >= 6 && $"{peer}".StartsWith(text, StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Returns the reports of each group that has this name or id, or of all groups.</summary>
+    /// <summary>
+    /// Queries all running nodes and returns their member reports, one array per group. <paramref name="group"/> filters the groups by name
+    /// or id; null selects all groups.
+    /// </summary>
     public async Task<List<MemberReport[]>> SurveyAsync(string? group, CancellationToken cancellation)
     {
         var overview = await WatchOptions.SettleAsync(node, _watcher, wait, cancellation);
@@ -50,12 +53,14 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
             }
             catch (Exception error) when (error is LinkException or MosaikTimeoutException)
             {
-                return null; // BlockerOf reports the node for each group that it belongs to
+                return null; // BlockerOf later names this node as the reason why its groups cannot be changed
             }
         }
     }
 
-    /// <summary>Waits until the members of some groups report the effect of a request. Returns false if they do not in time.</summary>
+    /// <summary>
+    /// Polls the nodes until the member reports of every listed group satisfy <paramref name="isDone"/>. Returns false on timeout.
+    /// </summary>
     public async Task<bool> WaitUntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, CancellationToken cancellation)
     {
         var startedAt = TimeProvider.System.GetTimestamp();
@@ -69,7 +74,7 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
         return true;
     }
 
-    /// <summary>Returns the reason why this command must not change a group, or null if it may.</summary>
+    /// <summary>Returns the reason why the member's group must not be changed, or null if the change is allowed.</summary>
     public string? BlockerOf(MemberReport member)
     {
         if (member.Has(MemberReportFlags.NeedsTicket))
@@ -77,7 +82,8 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
         if (member.KeyCheck is not null && KeyOf(member) is null)
             return "its secret is missing or wrong; pass --collection-secret-file or --group-key-file";
 
-        // An unresponsive member may have a quorum or later writes, and an earlier version would not adopt the new history.
+        // A running member that did not respond makes the change unsafe. It may be part of a quorum, hold newer writes, or run an older
+        // Mosaik version that would not adopt the repaired history.
         return node.Network.Discovery.Catalog.PeersOf(member.Group).FirstOrDefault(peer => _unresponsive.Contains(peer.Id)) is { } unresponsive
             ? $"its member {NameOf(unresponsive.Id)} is running, but is unreachable, has an earlier version or has SharesStatus disabled; correct that, or stop it"
             : null;

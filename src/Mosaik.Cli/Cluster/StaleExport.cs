@@ -6,7 +6,10 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Cli.Cluster;
 
-/// <summary>Exports one running member's copy of a collection or work queue, which needs no leader and no disk.</summary>
+/// <summary>
+/// Exports a running member's local, possibly stale copy of a collection or work queue. The export works without a leader and without a
+/// data directory.
+/// </summary>
 internal static class StaleExport
 {
     public static Option<string> From { get; } = new("--from")
@@ -16,7 +19,9 @@ internal static class StaleExport
             + "Default: the leader's data, or after --wait without a leader, the most complete copy.",
     };
 
-    /// <summary>Returns false, and writes nothing, if no node was chosen and the collection has a leader.</summary>
+    /// <summary>
+    /// Runs the export and returns true. If <c>--from</c> is absent and the collection has a leader, writes nothing and returns false.
+    /// </summary>
     public static async Task<bool> TryRunAsync(Node node, DataType kind, string name, TimeSpan wait, CancellationToken cancellation)
     {
         var (parsed, from) = (node.Parsed, node.Parsed.GetValue(From));

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>A string, number or boolean type that the command line can name.</summary>
+/// <summary>A string, number or boolean type that can be selected by name on the command line.</summary>
 /// <param name="name">The name of the type on the command line.</param>
 /// <param name="expected">Describes the valid values, for error messages.</param>
 /// <param name="parse">Parses a value, or returns null if the text is invalid.</param>

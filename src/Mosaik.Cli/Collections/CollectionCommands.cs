@@ -174,7 +174,8 @@ internal static class CollectionCommands
         var collection = Open(node, shape, safety, secret);
         await using var open = collection.Reader.ConfigureAwait(false);
 
-        // An export works without a leader and reports that itself, so the advice to start a writer would mislead.
+        // Suppress the collection's warnings, which advise starting a writer when there is no leader. An export can run without a leader,
+        // and prints its own warning in that case.
         if (verb == Export)
             collection.Reader.Shared.Warnings.Dispose();
         try
@@ -214,17 +215,17 @@ internal static class CollectionCommands
     }
 
     /// <summary>
-    /// Determines the types and safety mode. Without <c>--member</c>, waits for an existing member, because a write would otherwise be lost
-    /// on exit.
+    /// Determines the collection's types and safety mode. Without <c>--member</c>, waits until an existing member is found. If no other
+    /// node held the collection, a write would be lost when the command exits.
     /// </summary>
     private static async Task<(CollectionShape Shape, Safety Safety)> FindAsync(
         Node node, string kind, string title, UniqueId? secret, TimeSpan wait, CancellationToken timeout, CancellationToken cancellation)
     {
         var (parsed, known) = (node.Parsed, CollectionShape.KindOf(kind));
         var arguments = Array.ConvertAll(known.Roles, static role => role.ToUpperInvariant());
-        var assumed = new CollectionShape(known, Array.ConvertAll(arguments, a => TypeOf(parsed.CommandResult, a)!)); // a wrong name is a usage error
+        var assumed = new CollectionShape(known, Array.ConvertAll(arguments, a => TypeOf(parsed.CommandResult, a)!)); // the parser has rejected unknown types
         if (kind == "table" && parsed.GetResult(Value) is not { Implicit: false })
-            assumed.Types[^1] = new RawType(DatumFormat.Json().WireName!); // only postcard has no name
+            assumed.Types[^1] = new RawType(DatumFormat.Json().WireName!); // WireName is null only for the postcard format
         if (kind == "table" && parsed.GetValue(Member) && parsed.GetValue(SafetyOption)?.Digest is null)
             throw new UsageException("a table needs a quorum; with --member, pass --safety majority:N, where N is the number of replicas");
         if (parsed.GetValue(Member))
@@ -284,7 +285,7 @@ internal static class CollectionCommands
         _ => (Value, "string"),
     };
 
-    /// <summary>Returns the type of an argument, or null for an unknown type name, which the parser reports.</summary>
+    /// <summary>Returns the type of an argument, or null if the type name is unknown. The parser reports unknown type names.</summary>
     private static TextType? TypeOf(CommandResult result, string argument)
     {
         var (option, defaultType) = OptionOf(argument);
@@ -314,7 +315,7 @@ internal static class CollectionCommands
     /// <summary>A subcommand of a collection command, such as <c>get</c>.</summary>
     private sealed record Verb(string Name, string Description, string[] Arguments)
     {
-        /// <summary>Whether it changes the collection.</summary>
+        /// <summary>Whether the subcommand modifies the collection.</summary>
         public bool Writes { get; init; }
 
         /// <summary>The argument that names a file; null if there is none.</summary>

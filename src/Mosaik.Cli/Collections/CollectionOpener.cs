@@ -4,7 +4,8 @@ using Mosaik.Tables.Protocol;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>
-/// Opens a collection whose types are known only at run time. Each visitor binds one generic type argument and passes it to the next.
+/// Opens a collection whose types are known only at run time. A chain of visitors turns the run-time types into generic type arguments, one
+/// argument per visitor.
 /// </summary>
 /// <param name="Collections">The node's collections.</param>
 /// <param name="Name">The name of the collection.</param>
@@ -12,10 +13,10 @@ namespace Mosaik.Cli.Collections;
 /// <param name="Capacity">The maximum number of entries in a queue.</param>
 internal sealed record CollectionOpener(NetworkCollections Collections, string Name, CollectionOptions Options, ulong Capacity)
 {
-    /// <summary>The prefix of the keys that are read from a table; null for all keys.</summary>
+    /// <summary>The key prefix that selects the table rows to read, or null to read all rows.</summary>
     public string? Prefix { get; init; }
 
-    /// <summary>The lifetime of a row that is set in a table.</summary>
+    /// <summary>The time to live of a table row written by <c>mosaik table set</c>.</summary>
     public RowLifetime Lifetime { get; init; }
 
     public TextCollection Open(CollectionShape shape) => shape.Types switch

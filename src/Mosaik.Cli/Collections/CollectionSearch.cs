@@ -8,15 +8,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Collections;
 
 /// <summary>
-/// Finds the types and the safety mode of a collection or work queue in its members' announcements (docs/protocol/definitions.md#announcements).
+/// Discovers the types and safety mode of a collection or work queue from the announcements that its members publish
+/// (docs/protocol/definitions.md#announcements).
 /// </summary>
 /// <param name="node">The command's node.</param>
 /// <param name="name">The name of the collection.</param>
 /// <param name="assumed">The types on the command line, or their defaults. They are used to find members that announce no types.</param>
-/// <param name="isGiven">For each type, whether the command line names it, so that no other is accepted.</param>
+/// <param name="isGiven">
+/// For each type, whether it was specified explicitly on the command line. An explicit type must match the announced type.
+/// </param>
 internal sealed class CollectionSearch(Node node, string name, CollectionShape assumed, bool[] isGiven)
 {
-    /// <summary>The safety mode on the command line; null if it has none.</summary>
+    /// <summary>The value of <c>--safety</c>, or null if the option is absent.</summary>
     public Safety? Safety { get; init; }
 
     /// <summary>The collection secret; null if there is none.</summary>
@@ -25,7 +28,10 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
     /// <summary>The capacity of a queue.</summary>
     public ulong Capacity { get; init; }
 
-    /// <summary>Describes a collection of the same name that the command cannot open, if a member has announced one.</summary>
+    /// <summary>
+    /// The description of an announced collection that has the requested name but does not match the command or its options. Null if no
+    /// such collection was found.
+    /// </summary>
     public string? Mismatch { get; private set; }
 
     private GroupKey Key => GroupKey.FromName(StoreId.From(name), Secret);
@@ -70,14 +76,15 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
         };
     }
 
-    // The number of voters that a group was bootstrapped with need not be the one that its members are configured with today.
+    // Compare only the kind of safety mode, not the voter count. The members' configured voter count may have changed since the group was
+    // bootstrapped.
     private bool Accepts(CollectionShape shape, Safety safety) =>
         shape.Kind == assumed.Kind && (Safety is null || Safety.GetType() == safety.GetType())
         && Enumerable.Range(0, isGiven.Length).All(i => !isGiven[i] || shape.Types[i] == assumed.Types[i]);
 
     private CollectionShape EnsureSupported(CollectionShape shape, Catalog catalog, GroupId id)
     {
-        // The command's node is a replica, so it has to order and compare exactly as the members do.
+        // The CLI's node holds a replica of the collection, so it must sort and compare values exactly as the other members do.
         if (shape.Kind == CollectionKind.PriorityQueue && shape.Types[0] is RawType priority)
             throw new ToolException($"the priorities of the queue '{name}' are of type {priority.Name}; only string, bool and integer priorities are supported");
         if (!shape.HasOnlyBuiltInTypes && catalog.Peers.Any(peer => peer.Groups.Contains(id) && catalog.GetSigned(peer.Id)?.Entry.IsRustPeer == true))

@@ -8,9 +8,9 @@ using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>The kind and the types of a collection or work queue.</summary>
-/// <param name="Kind">The kind.</param>
-/// <param name="Types">The types in the order of <see cref="DataType.Roles"/>.</param>
+/// <summary>The kind of a collection or work queue, and the types of its keys, values or priorities.</summary>
+/// <param name="Kind">The kind of collection, such as map or set.</param>
+/// <param name="Types">One type for each entry of <see cref="DataType.Roles"/>, such as "key" and "value", in the same order.</param>
 internal sealed record CollectionShape(DataType Kind, TextType[] Types)
 {
     private static readonly DataType[] Kinds =
@@ -19,13 +19,13 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
         CollectionKind.PriorityQueue, TableKind.Instance, QueueType.Instance,
     ];
 
-    /// <summary>The names of the types in the collection's identity.</summary>
+    /// <summary>The type names that are used to derive the collection's id.</summary>
     public string[] WireNames => Array.ConvertAll(Types, static type => type.WireName);
 
     /// <summary>Whether all types are built into the CLI.</summary>
     public bool HasOnlyBuiltInTypes => !Array.Exists(Types, static type => type is RawType);
 
-    /// <summary>The kind that a command works on.</summary>
+    /// <summary>Returns the collection kind for a CLI command name, such as "map".</summary>
     public static DataType KindOf(string command) => command == "queue" ? CollectionKind.PriorityQueue : Kinds.First(kind => kind.Name == command);
 
     /// <summary>Parses a description such as "map of u64, shop::Order". Returns null if it does not describe a collection.</summary>
@@ -37,7 +37,9 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
             ? new CollectionShape(kind, Array.ConvertAll(names, wireName => typeOf(wireName)))
             : null;
 
-    /// <summary>Converts the encoded parts of an item for an export. All types must be a <see cref="RawType"/>.</summary>
+    /// <summary>
+    /// Converts an item's serialized fields to an export row. Every entry of <see cref="Types"/> must be a <see cref="RawType"/>.
+    /// </summary>
     public TextRow RowOf(ExportedItem item) => new(
     [
         .. item.Parts.Skip(Types.Length).SelectMany(FieldsOf),
@@ -46,7 +48,7 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
     ]);
 
     /// <summary>Sets the JSON conversion of each application-defined type.</summary>
-    /// <param name="layout">The layout of the collection; null if it has none.</param>
+    /// <param name="layout">The schema of the collection's types, or null if no schema is available.</param>
     public void ApplyLayout(Layout? layout)
     {
         foreach (var (type, role) in Types.Zip(Kind.Roles))

@@ -3,19 +3,22 @@ using System.Text;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>The lines of an import, which can be read twice without being held in memory. A pipe is first copied to a temporary file.</summary>
+/// <summary>
+/// The input file of an import. The lines can be read repeatedly without being held in memory. To allow this, piped input is first copied
+/// to a temporary file.
+/// </summary>
 /// <param name="content">The seekable input.</param>
 /// <param name="source">The name of the file, for messages.</param>
 internal sealed class ImportFile(Stream content, string source) : IDisposable
 {
-    /// <summary>The maximum line length, chosen so that an item fits into one command.</summary>
+    /// <summary>The maximum line length, chosen so that an item fits into one Raft command.</summary>
     public const int MaxLineBytes = 32 * 1024 * 1024;
 
     private const int MaxFileBytes = 1024 * 1024 * 1024, BlockBytes = 64 * 1024;
 
     public string Source => source;
 
-    /// <summary>Opens a file, or stdin for "-", in UTF-8 or in UTF-16 with a byte order mark.</summary>
+    /// <summary>Opens a file, or stdin if the path is "-". The input must be UTF-8, or UTF-16 with a byte order mark.</summary>
     public static async Task<ImportFile> OpenAsync(string path, CancellationToken cancellation)
     {
         if (path != "-" && !File.Exists(path))
@@ -43,7 +46,10 @@ internal sealed class ImportFile(Stream content, string source) : IDisposable
         }
     }
 
-    /// <summary>Reads the lines in UTF-8. Each is valid until the next is requested, and is cut off somewhere after <see cref="MaxLineBytes"/>.</summary>
+    /// <summary>
+    /// Enumerates the lines as UTF-8 bytes. A line's memory is valid only until the next line is read. A line that exceeds
+    /// <see cref="MaxLineBytes"/> may be truncated, but remains longer than the limit so that the caller can reject it.
+    /// </summary>
     /// <exception cref="DecoderFallbackException">The file is not valid UTF-16.</exception>
     public IEnumerable<ReadOnlyMemory<byte>> ReadLines()
     {
@@ -72,7 +78,8 @@ internal sealed class ImportFile(Stream content, string source) : IDisposable
     {
         try
         {
-            // GetTempFileName creates a file that only this user can read. Without a name, it also disappears if the process is killed.
+            // GetTempFileName creates a file that only the current user can read. Deleting the file while it is open ensures that it is
+            // cleaned up even if the process is killed.
             var file = new FileStream(Path.GetTempFileName(), FileMode.Open, FileAccess.ReadWrite, FileShare.Delete);
             File.Delete(file.Name);
             return file;

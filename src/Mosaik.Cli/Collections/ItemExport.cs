@@ -14,11 +14,11 @@ internal static class ItemExport
     /// <summary>The argument that names the destination.</summary>
     public static Argument<string> Target { get; } = GroupCommands.NonEmptyArgument("FILE", "The file to create, which must not exist, or - for stdout.");
 
-    /// <summary>Writes the rows to the destination on the command line.</summary>
+    /// <summary>Writes the rows to the destination that the <see cref="Target"/> argument specifies.</summary>
     /// <param name="parsed">The command line.</param>
     /// <param name="rows">The items of one snapshot.</param>
     /// <param name="total">The approximate number of items.</param>
-    /// <param name="cancellation">Stops the export, which then leaves no file.</param>
+    /// <param name="cancellation">Cancels the export. A canceled export leaves no file behind.</param>
     public static void Write(ParseResult parsed, IEnumerable<TextRow> rows, int total, CancellationToken cancellation)
     {
         var (path, output, errors) = (parsed.GetRequiredValue(Target), parsed.InvocationConfiguration.Output, parsed.InvocationConfiguration.Error);

@@ -6,28 +6,30 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>Imports a file of JSON Lines. It checks every line before it writes the first one.</summary>
-/// <param name="file">The lines.</param>
-/// <param name="errors">Where the progress bar is drawn.</param>
+/// <summary>Imports a JSON Lines file into a collection. All lines are validated before any item is written.</summary>
+/// <param name="file">The input file.</param>
+/// <param name="errors">The error output, which shows the progress bar.</param>
 internal sealed class ItemImport(ImportFile file, TextWriter errors)
 {
     private const int BatchBytes = 1024 * 1024;
 
-    /// <summary>How many items have been written.</summary>
+    /// <summary>The number of items written so far.</summary>
     public int Count { get; private set; }
 
-    /// <summary>How many rows were skipped because they had expired.</summary>
+    /// <summary>The number of rows that were skipped because they had expired.</summary>
     public int Expired { get; set; }
 
     /// <summary>Checks all lines, and writes their items in order.</summary>
     /// <param name="fields">The fields that an item may have.</param>
     /// <param name="read">Converts an item, and throws <see cref="FormatException"/> if it is invalid.</param>
-    /// <param name="write">Writes some items as one command. It removes those that it skips from the list.</param>
+    /// <param name="write">
+    /// Writes a batch of items. The callback must remove any skipped items from the list, so that they are not counted.
+    /// </param>
     /// <param name="cancellation">Stops the import.</param>
     public async Task RunAsync<TItem>(
         string[] fields, Func<JsonElement, TItem> read, Func<List<TItem>, ValueTask<Revision>> write, CancellationToken cancellation)
     {
-        // The check keeps only its last batch. An input with more batches is parsed again.
+        // The validation pass retains only the last batch. If the input has several batches, it is parsed a second time for writing.
         (int Line, List<TItem> Items)[] last = [];
         var total = 0;
         try

@@ -4,8 +4,8 @@ using Mosaik.Codecs.Json;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>An application-defined type, whose values are printed and parsed as JSON, or as Base64 where that is not possible.</summary>
-/// <param name="wireName">The name of the type in the collection's identity.</param>
+/// <summary>An application-defined type. Its values are printed and parsed as JSON, or as Base64 if they cannot be converted to JSON.</summary>
+/// <param name="wireName">The type name that is used to derive the collection's id.</param>
 internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wireName)
 {
     /// <summary>The name suffix of a JSON field that contains the raw bytes of a key or value.</summary>
@@ -13,7 +13,9 @@ internal sealed class RawType(string wireName) : TextType<RawBytes>(wireName, wi
 
     private const string Base64Prefix = "base64:";
 
-    /// <summary>How the bytes are converted. It is set once the layout is known, which needs the open collection.</summary>
+    /// <summary>
+    /// Converts between serialized bytes and JSON. Set after the collection is opened, because the type's schema is not known earlier.
+    /// </summary>
     public JsonForm Form { get; set; } = JsonForm.Opaque;
 
     /// <inheritdoc/>

@@ -12,13 +12,13 @@ internal abstract class TextCollection(CollectionReader reader)
 
     public abstract IEnumerable<TextRow> Rows { get; }
 
-    /// <summary>The items of an export.</summary>
+    /// <summary>The rows that the <c>export</c> command writes.</summary>
     public virtual IEnumerable<TextRow> ExportedRows => Rows;
 
-    /// <summary>Receives the layout of the members' types, once the collection is online.</summary>
+    /// <summary>Called when the collection is online, with the schema of the types that its members use.</summary>
     public virtual void ApplyLayout(Layout? layout)
     {
-        // Only a table needs more than the JSON forms of its types.
+        // Only the table adapter overrides this method, because it needs the schema to order its keys.
     }
 
     /// <summary>Returns the item for a key or index, or null if there is none.</summary>
@@ -27,7 +27,7 @@ internal abstract class TextCollection(CollectionReader reader)
     /// <summary>Runs a subcommand that modifies the collection.</summary>
     public abstract ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation);
 
-    /// <summary>Adds the items of a file.</summary>
+    /// <summary>Imports the items of a file into the collection.</summary>
     public abstract Task ImportAsync(ItemImport import, CancellationToken cancellation);
 
     /// <summary>Yields all current items, and then every change.</summary>
@@ -40,13 +40,16 @@ internal sealed record TextRow(params TextField[] Fields);
 /// <summary>One field of an item.</summary>
 /// <param name="Name">The name of the field.</param>
 /// <param name="Text">The human-readable value.</param>
-/// <param name="Json">The value in an export.</param>
+/// <param name="Json">The value as JSON, as written to an export.</param>
 internal sealed record TextField(string Name, string Text, string Json)
 {
     /// <summary>The name of the field with the expiration time of a row.</summary>
     public const string Expiry = "expiresAt";
 
-    /// <summary>Whether <c>--json</c> prints <see cref="Json"/>. Scripts depend on getting the text of a number or boolean as a string.</summary>
+    /// <summary>
+    /// Whether <c>--json</c> prints <see cref="Json"/> instead of <see cref="Text"/> in quotes. False for built-in numbers and booleans,
+    /// because existing scripts expect those values as JSON strings.
+    /// </summary>
     public bool IsStructured { get; init; }
 
     /// <summary>Returns the expiration field of a table row, or no field if the row never expires.</summary>
@@ -61,7 +64,7 @@ internal sealed record TextField(string Name, string Text, string Json)
 }
 
 /// <summary>A change to one item.</summary>
-/// <param name="Kind">added, changed or removed; for a table: reset, set, removed or expired.</param>
+/// <param name="Kind">The kind of change: "added", "changed" or "removed". Tables use "reset", "set", "removed" or "expired".</param>
 /// <param name="Row">The new item, or the last value of a removed item.</param>
 internal sealed record TextChange(string Kind, TextRow Row)
 {

@@ -62,7 +62,7 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
         Read,
         async writes =>
         {
-            // Writing an expired row would delete the live row with its key.
+            // Skip expired rows, because writing an expired row would delete an existing row with the same key.
             var now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
             import.Expired += writes.RemoveAll(write => write.Lifetime == LifetimeKind.Until && write.Milliseconds <= now);
             foreach (var chunk in writes.Chunk(TableLimits.TransactionRows))

@@ -29,10 +29,10 @@ internal abstract class TextType(string name, string wireName)
     /// <summary>The names of the built-in types.</summary>
     public static string[] Names => [.. All.Select(static type => type.Name)];
 
-    /// <summary>The name on the command line, which follows Rust.</summary>
+    /// <summary>The type's name on the command line. Numeric types use Rust's names, such as <c>u64</c>.</summary>
     public string Name => name;
 
-    /// <summary>The name in the identity of a collection.</summary>
+    /// <summary>The type name that is used to derive a collection's id.</summary>
     public string WireName => wireName;
 
     public static TextType FromWireName(string wireName) => Array.Find(All, type => type.WireName == wireName) ?? new RawType(wireName);
@@ -41,11 +41,12 @@ internal abstract class TextType(string name, string wireName)
     public static TextType? Find(string name) => Array.Find(All, type => type.Name == name);
 
     /// <summary>
-    /// Returns why the text is not a valid value. Returns null if it is valid, or if checking it requires the open collection.
+    /// Returns an error message if the text is not a valid value. Returns null if the text is valid, or cannot be validated until the
+    /// collection is open.
     /// </summary>
     public virtual string? Validate(string text) => null;
 
-    /// <summary>Calls the visitor with this type as its generic argument.</summary>
+    /// <summary>Calls the visitor, passing the .NET type of the values as the generic type argument.</summary>
     public abstract TextCollection Accept(ITextTypeVisitor visitor);
 
     private static BuiltInType<T> Integer<T>(string name)
@@ -58,8 +59,8 @@ internal abstract class TextType(string name, string wireName)
 }
 
 /// <summary>Parses and formats the values of one type.</summary>
-/// <param name="name">The name in messages.</param>
-/// <param name="wireName">The name in the identity of a collection.</param>
+/// <param name="name">The type name shown in error messages.</param>
+/// <param name="wireName">The type name that is used to derive a collection's id.</param>
 internal abstract class TextType<T>(string name, string wireName) : TextType(name, wireName)
     where T : notnull
 {

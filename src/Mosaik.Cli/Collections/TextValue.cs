@@ -15,7 +15,7 @@ internal sealed class TextValue<T>(ValueReader<T> reader, TextType<T> values) : 
     {
         Once<T> once => WriteAsync(once, values.Parse(arguments[0]), cancellation),
         Register<T> register when verb == "set" => register.WriteAsync(values.Parse(arguments[0]), cancellation),
-        _ => ((Register<T>)reader).ClearAsync(cancellation), // write commands open a writer
+        _ => ((Register<T>)reader).ClearAsync(cancellation), // the only remaining case is 'register clear'
     };
 
     public override Task ImportAsync(ItemImport import, CancellationToken cancellation)

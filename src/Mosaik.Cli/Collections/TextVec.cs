@@ -20,7 +20,7 @@ internal sealed class TextVec<T>(Vec<T> vec, TextType<T> elements) : TextCollect
         : import.RunAsync(
             ["element"], item => elements.Read(item, "element"), items => vec.PushBackManyAsync(items, cancellation), cancellation);
 
-    /// <summary>Reports every element from the first changed index onward.</summary>
+    /// <summary>For each update of the list, yields a change for every element from the first changed index onward.</summary>
     public override async IAsyncEnumerable<TextChange> WatchAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
         VecSnapshot<T>? before = null;

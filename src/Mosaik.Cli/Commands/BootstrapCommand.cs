@@ -89,7 +89,8 @@ internal static class BootstrapCommand
             Tags = [.. (parsed.GetValue(Tags) ?? []).Select(Tag.From)],
         },
         LogLevel = Verbosity.LevelOf(parsed),
-        // The address must be the first line. These categories would log before it, and the startup messages repeat their information.
+        // The node's address must be the first line of output. These log categories would write before the address is printed, and the
+        // startup messages contain the same information.
         QuietCategories = Verbosity.IsVerbose(parsed) ? [] : ["Mosaik.Quic", "Mosaik.Networking"],
         ShowsAddress = !Verbosity.IsQuiet(parsed),
     };

@@ -10,7 +10,10 @@ namespace Mosaik.Cli.Commands;
 /// <summary><c>mosaik events</c>: prints the events of a network and their causes.</summary>
 internal static class EventsCommand
 {
-    /// <summary>The number of view updates by which printing is delayed, because the name of a new node arrives after its join event.</summary>
+    /// <summary>
+    /// The number of overview updates to wait before printing an event. A new node's name arrives after its join event, so the delay allows
+    /// the event to be printed with the name.
+    /// </summary>
     private const int DelayUpdates = 3;
 
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);
@@ -63,7 +66,8 @@ internal static class EventsCommand
     }
 
     /// <summary>
-    /// Formats an event. <c>kind</c>, <c>type</c> and <c>level</c> keep the former values of <c>event</c> and <c>health</c>.
+    /// Formats an event as JSON. The fields <c>kind</c> and <c>type</c> are older forms of <c>event</c>, and <c>level</c> is the older form
+    /// of <c>health</c>. The older fields keep their original values for backward compatibility.
     /// </summary>
     internal static string JsonOf(EventView item)
     {

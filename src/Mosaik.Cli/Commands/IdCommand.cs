@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Commands;
 
-/// <summary><c>mosaik id</c>: prints the peer id of a secret, a new identity, or the id of a name.</summary>
+/// <summary><c>mosaik id</c>: derives a peer id from a secret, generates a new node identity, or prints the id that a name hashes to.</summary>
 internal static class IdCommand
 {
     private static readonly Option<string?> Name = new("--name")
@@ -33,8 +33,10 @@ internal static class IdCommand
         return command;
     }
 
-    /// <summary>Returns the peer id and, if it was generated, the secret. This is the only secret that the CLI ever prints.</summary>
-    private static (string Id, string? Fresh) IdentityOf(ParseResult parsed)
+    /// <summary>
+    /// Returns the peer id. If no secret was supplied, also returns the newly generated secret. The CLI never prints any other secret.
+    /// </summary>
+    private static (string Id, string? NewSecret) IdentityOf(ParseResult parsed)
     {
         var given = NodeOptions.Secret.ValueOf(parsed);
         var secret = given is null ? SecretKey.Generate() : SecretKey.FromText(given);

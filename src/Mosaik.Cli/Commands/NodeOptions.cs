@@ -169,9 +169,13 @@ internal static class NodeOptions
                 $"The name must have at most {RecentNames.MaxLength} characters, all of them visible.")),
     };
 
-    /// <summary>Adds the node options to a command, except for <see cref="Network"/>, which the command lists first.</summary>
+    /// <summary>
+    /// Adds the node options to a command. The caller adds <see cref="Network"/> separately, so that the help lists that option first.
+    /// </summary>
     /// <param name="command">The command.</param>
-    /// <param name="hasDataOption">Whether to add <c>--data</c>. False if users could mistake it for the directory of another node.</param>
+    /// <param name="hasDataOption">
+    /// Whether to add <c>--data</c>. Pass false if users might expect the option to select another node's data directory.
+    /// </param>
     public static void AddTo(Command command, bool hasDataOption = true)
     {
         foreach (var option in (Option[])[Peers, Listen, Name, Tags, Json, Verbose])
@@ -182,7 +186,7 @@ internal static class NodeOptions
         AddDiscoveryTo(command);
     }
 
-    /// <summary>Adds the options of discovery to a command.</summary>
+    /// <summary>Adds the discovery options to a command.</summary>
     public static void AddDiscoveryTo(Command command)
     {
         Key.AddTo(command);
@@ -222,7 +226,8 @@ internal static class NodeOptions
     }
 
     /// <summary>
-    /// Returns the token for private relays. It is never sent to public relays, because the environment may define it for other relays.
+    /// Returns the relay access token, or null unless private relays are configured. An environment variable may hold a token for a private
+    /// relay, and that token must not leak to the public relays.
     /// </summary>
     public static string? RelayTokenOf(ParseResult parsed) =>
         parsed.GetValue(Relays) is null or [] or ["public"] ? null : RelayToken.ValueOf(parsed);
@@ -259,7 +264,7 @@ internal static class NodeOptions
     public static TimeSpan? TryGetDuration(CommandResult result, Option<TimeSpan?> option) =>
         result.GetResult(option)?.Tokens is [var token] && DurationText.TryParse(token.Value, out var duration) ? duration : null;
 
-    /// <summary>Parses a name that is hashed into an id, where a stray character would produce a different id.</summary>
+    /// <summary>Parses and validates a name. Names are hashed into ids, so a stray character would silently produce a different id.</summary>
     public static string ParseName(ArgumentResult result) => Read(result, result.Tokens[0].Value, SettingText.Read); // the option requires one value
 
     /// <summary>Applies the rules of <see cref="ParseName"/> to each value of a repeated option.</summary>

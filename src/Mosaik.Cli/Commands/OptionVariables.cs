@@ -9,8 +9,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Cli.Commands;
 
 /// <summary>
-/// Reads options from environment variables: the secrets of every command, and all options of <c>mosaik bootstrap</c> for containers and
-/// services. A value that the command line lacks is inserted into it, so that both sources get the same validation.
+/// Reads options from environment variables. Every command accepts its secrets this way, and <c>mosaik bootstrap</c> accepts all of its
+/// options, for use in containers and services. Each variable is converted to command-line arguments unless the option is already present,
+/// so both sources get the same validation.
 /// </summary>
 internal static partial class OptionVariables
 {
@@ -60,8 +61,8 @@ internal static partial class OptionVariables
     public static ParseResult Apply(
         ParseResult parsed, string[] path, string[] args, IReadOnlyDictionary<string, string> variables, Func<string[], ParseResult> parse)
     {
-        // Insert directly after the command name. After an option that lacks its value, an inserted secret would become that value and
-        // appear in the error.
+        // Insert the new arguments directly after the command name. If they were appended after an option whose value is missing, the
+        // parser would treat a secret as that option's value and print the secret in its error message.
         var start = path.Aggregate(0, (at, word) => Array.IndexOf(args, word, at) + 1);
         var isBootstrap = path is [BootstrapCommand.Name];
         if (isBootstrap)
@@ -154,7 +155,7 @@ internal static partial class OptionVariables
     /// <param name="ToArguments">Converts the value to command-line arguments, or throws <see cref="FormatException"/>.</param>
     private sealed record Variable(string Name, Option Option, Func<string, string[]> ToArguments)
     {
-        /// <summary>An alternative option for the same setting. If it is given, this variable is ignored.</summary>
+        /// <summary>Another option that controls the same setting. If that option is present, this variable is ignored.</summary>
         public Option? OverriddenBy { get; init; }
     }
 }

@@ -35,7 +35,7 @@ internal static class PeersCommand
         return command;
     }
 
-    /// <summary>With <c>--watch</c> the command is a member, which other nodes list.</summary>
+    /// <summary>With <c>--watch</c>, the command joins as a regular node that other nodes can see. Otherwise it joins as an observer.</summary>
     private static NodeSettings SettingsOf(ParseResult parsed) =>
         parsed.GetValue(Watch) ? NodeSettings.Of(parsed) : NodeSettings.ForObserver(parsed) with { Goal = "the peers were listed" };
 
@@ -58,7 +58,7 @@ internal static class PeersCommand
         return ExitCode.Success;
     }
 
-    /// <summary>Prints one line per change. Network paths are not in the catalog, so they are polled.</summary>
+    /// <summary>Prints one line per change. Catalog updates do not include network paths (direct or relayed), so the paths are polled.</summary>
     private static async Task<int> FollowAsync(Node node, Watcher watcher, CancellationToken cancellation)
     {
         var changes = new PeerChanges();

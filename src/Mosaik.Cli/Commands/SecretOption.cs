@@ -4,8 +4,8 @@ using System.Text;
 namespace Mosaik.Cli.Commands;
 
 /// <summary>
-/// An option with a secret value, which no message prints. Every user of a host can read a command line, so the value can also come from a
-/// file (<c>--NAME-file</c>). Both forms have an environment variable.
+/// An option whose value is a secret and is never printed. Command lines are visible to all users of a host, so the value can also be read
+/// from a file (<c>--NAME-file</c>). Both the value and the file path can be set with environment variables.
 /// </summary>
 internal sealed class SecretOption
 {
@@ -14,7 +14,9 @@ internal sealed class SecretOption
     private readonly Func<string, string> _read;
 
     /// <param name="name">The name of the option.</param>
-    /// <param name="variable">The environment variable. The variable for the file has the suffix <c>_FILE</c>.</param>
+    /// <param name="variable">
+    /// The name of the environment variable for the value. The variable for the file path adds the suffix <c>_FILE</c>.
+    /// </param>
     /// <param name="read">Validates and normalizes the value, or throws <see cref="FormatException"/>.</param>
     /// <param name="description">The help text.</param>
     /// <param name="aliases">Other names of the option.</param>

@@ -25,7 +25,8 @@ internal static class StreamOptions
     };
 
     /// <summary>
-    /// Adds these options and the node options to a command, except for the network and stream, which the command lists first.
+    /// Adds the shared stream options and the node options to a command. The caller adds <c>--network</c> and <c>--stream</c> separately,
+    /// so that the help lists them first.
     /// </summary>
     public static void AddTo(Command command)
     {
@@ -60,7 +61,7 @@ internal static class StreamOptions
         return tags.Length == 0 ? null : peer => tags.All(tag => peer.Tags.Contains(tag));
     }
 
-    /// <summary>Prints the total and the statistics of each remaining channel.</summary>
+    /// <summary>Prints the total, followed by the statistics for each peer that is still connected.</summary>
     public static async ValueTask WriteStatsAsync(
         string total, IEnumerable<ChannelInfo> channels, Func<ChannelInfo, PeerId> peerOf)
     {

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Cli.Consoles;
 
 /// <summary>
-/// Converts termination signals to a cancellation token, so that the node leaves gracefully. The parser's built-in handling would exit with
-/// 130.
+/// Converts termination signals to a cancellation token, so that the node shuts down gracefully. The command-line parser's built-in signal
+/// handling is not used, because it exits with code 130.
 /// </summary>
 internal static class StopSignals
 {

@@ -6,7 +6,9 @@ using Mosaik.Cli.Consoles.Windows;
 
 namespace Mosaik.Cli.Consoles;
 
-/// <summary>The standard streams and signals of a process on Linux and macOS. A subclass overrides the differences on Windows.</summary>
+/// <summary>
+/// Provides the standard streams and signals of the process. This class implements Linux and macOS; a subclass implements Windows.
+/// </summary>
 internal class SystemConsole
 {
     private const int StdoutDescriptor = 1;

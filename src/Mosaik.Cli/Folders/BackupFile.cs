@@ -21,7 +21,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAK1"u8;
 
-    /// <summary>Writes a new backup, which appears under its name only when it is completely on disk.</summary>
+    /// <summary>Writes a new backup atomically. The file appears at <paramref name="path"/> only after all of its content is on disk.</summary>
     /// <returns>The size in bytes.</returns>
     public static long Write(
         string path, NodeFolder node, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation) =>
@@ -69,7 +69,10 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
 
     public void Dispose() => Files.Dispose();
 
-    /// <summary>Appends the cluster id to the file <c>group</c>, because earlier versions reject a backup with an unknown file.</summary>
+    /// <summary>
+    /// Appends the cluster id to the group's metadata file. The id is not archived as a separate file, because earlier Mosaik versions
+    /// reject a backup that contains an unknown file.
+    /// </summary>
     private static FrozenFile WithClusterId(FrozenFile metadata, NodeFolder node)
     {
         using var root = FrozenFolder.CaptureTextFile(node.Path, ClusterFile.Name);
@@ -159,7 +162,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
     }
 
     /// <summary>
-    /// Restores the zeros after a segment's last batch, which a backup omits. Without them the segment would appear truncated.
+    /// Restores the zero padding at the end of a log segment. Backups omit the padding, and without it the segment would appear truncated.
     /// </summary>
     private static FrozenFile WithUnusedBlocks(FrozenFile file)
     {

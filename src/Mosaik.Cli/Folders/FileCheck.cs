@@ -9,7 +9,9 @@ namespace Mosaik.Cli.Folders;
 /// <param name="Content">A description of the content, or of the corruption.</param>
 internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string Content)
 {
-    /// <summary>Checks all snapshots and segments, including those that a node reads only if the newest snapshot is corrupted.</summary>
+    /// <summary>
+    /// Checks all snapshots and log segments. This includes older files, which a node reads only if the newest snapshot is corrupted.
+    /// </summary>
     public static IEnumerable<FileCheck> CheckAll(FrozenFolder folder)
     {
         foreach (var name in folder.List(FrozenFolder.SnapshotExtension))
@@ -22,7 +24,7 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string 
         }
     }
 
-    private static FileCheck Check(FrozenFolder folder, string name, Func<(bool IsWhole, string Content)> read)
+    private static FileCheck Check(FrozenFolder folder, string name, Func<(bool IsIntact, string Content)> read)
     {
         try
         {
@@ -46,7 +48,7 @@ internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string 
         var block = new byte[JournalBlock.Size];
         next?.Read(0, block);
 
-        // Only the next segment's header shows whether the last batch of this segment is missing.
+        // A missing final batch can be detected only by comparing with the first batch number in the next segment's header.
         var isShort = SegmentHeader.TryRead(block, out var following) && following.Number == scan.Header.Number + 1 && following.FirstBatch != scan.NextBatch;
         return scan.IsTruncated ? (false, "corrupted: the file is truncated")
             : scan.HasGap || isShort ? (false, $"corrupted: batch {scan.NextBatch}, at byte {scan.End}")

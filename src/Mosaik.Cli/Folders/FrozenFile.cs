@@ -2,7 +2,10 @@ using Mosaik.FileSystem;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>A read-only file of a <see cref="FrozenFolder"/>, backed by memory or by a range of a file that it does not own.</summary>
+/// <summary>
+/// A read-only file in a <see cref="FrozenFolder"/>. The content is either a memory buffer or a byte range of another file. This instance
+/// does not dispose the other file.
+/// </summary>
 internal sealed class FrozenFile : IDiskFile
 {
     private const int ChunkBytes = 1 << 20;
@@ -54,7 +57,7 @@ internal sealed class FrozenFile : IDiskFile
 
     public void Write(long at, ReadOnlySpan<byte> bytes)
     {
-        // Ignored: opening a journal only rewrites its last batch unchanged.
+        // Safe to ignore: the only write occurs when a journal is opened, and it rewrites the last batch with the same bytes.
     }
 
     public void Flush()
@@ -64,6 +67,6 @@ internal sealed class FrozenFile : IDiskFile
 
     public void Dispose()
     {
-        // OpenFile returns this instance repeatedly, so it must stay usable.
+        // FrozenFolder.OpenFile returns the same instance on every call, so the instance must remain usable.
     }
 }

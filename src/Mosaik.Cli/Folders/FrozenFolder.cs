@@ -5,8 +5,8 @@ using Mosaik.Groups.Persistence.Protocol;
 namespace Mosaik.Cli.Folders;
 
 /// <summary>
-/// A read-only, point-in-time view of a group's files, from a backup or from the directory of a node that may be running. The node's
-/// startup code can read the view; its writes and deletions are ignored.
+/// A read-only, point-in-time view of a group's files, taken from a backup or from the data directory of a possibly running node. The CLI
+/// runs the node's regular startup code against this view, which ignores writes and deletions.
 /// </summary>
 /// <param name="path">The location, for messages.</param>
 /// <param name="files">The files by name.</param>
@@ -20,7 +20,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     public string Path => path;
 
-    /// <summary>Opens all files up front, so that they stay readable if the node deletes them.</summary>
+    /// <summary>Captures a view of a directory. All files are opened up front, so they remain readable if the node deletes them.</summary>
     public static FrozenFolder Capture(string path)
     {
         for (var attempt = 0; attempt < MaxAttempts; attempt++)
@@ -46,11 +46,14 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
         throw new IOException($"the files in '{path}' are changing too fast to be read consistently; try again");
     }
 
-    /// <summary>Reads one small text file, if it exists. The file is not kept open, because Windows would not let the node replace it.</summary>
+    /// <summary>
+    /// Captures a view that contains one small text file, or no file if it does not exist. The file is copied to memory, because on Windows
+    /// an open handle would prevent the node from replacing the file.
+    /// </summary>
     public static FrozenFolder CaptureTextFile(string path, string name) =>
         new(path, ReadText(path, name) is { } file ? new Dictionary<string, FrozenFile>(StringComparer.Ordinal) { [name] = file } : [], []);
 
-    /// <summary>Whether a file name is that of a log segment or a snapshot.</summary>
+    /// <summary>Whether the name identifies a log segment or a snapshot.</summary>
     public static bool IsJournalFile(string name) =>
         name.Length > 16 && name[16..] is SegmentExtension or SnapshotExtension && name[..16].All(char.IsAsciiHexDigitLower);
 
@@ -71,7 +74,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     public void Delete(string name)
     {
-        // Ignored: startup deletes obsolete files, but an inspection must not.
+        // Ignored: the startup code deletes obsolete files, but inspecting a directory must not modify it.
     }
 
     public void FlushDirectory()
@@ -97,7 +100,8 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
 
     private static FrozenFolder? TryFreeze(string path, List<IDisposable> opened)
     {
-        // Read the metadata first, because the node writes it after creating the first segment.
+        // Read the metadata before listing the segments. The node creates the first segment before the metadata, so this order ensures that
+        // a view with metadata also has a segment.
         var metadata = ReadText(path, StoredGroup.MetadataFileName);
         var names = NamesIn(path);
         var files = new Dictionary<string, FrozenFile>(StringComparer.Ordinal);
@@ -108,7 +112,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
             files[name] = new FrozenFile(file, 0, file.Length);
         }
 
-        // Listing a directory is not atomic.
+        // Listing a directory is not atomic, so list it again and retry if it has changed.
         if (!names.SequenceEqual(NamesIn(path), StringComparer.Ordinal))
             return null;
         if (Array.FindLast(names, static name => name.EndsWith(SegmentExtension, StringComparison.Ordinal)) is { } last)
@@ -119,8 +123,9 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     }
 
     /// <summary>
-    /// Copies the segment that the node is writing. If the writer overtakes the read, the copy has a gap followed by batches, which looks
-    /// like corruption. If a second read finds the gap filled, the copy is truncated at the gap.
+    /// Copies the log segment that the node is currently writing. Concurrent writes can leave the copy with an empty region followed by
+    /// valid batches, which looks like corruption. In that case the segment is read again. If the gap has been filled, it was caused by
+    /// concurrent writes, and the batches after the gap are removed from the copy.
     /// </summary>
     internal static FrozenFile CopyActiveSegment(FrozenFile segment)
     {
@@ -130,7 +135,10 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
         return new FrozenFile(bytes);
     }
 
-    /// <summary>The marker and the prepared segment show whether the last segment is missing or truncated.</summary>
+    /// <summary>
+    /// Whether a node reads this file at startup. Besides segments and snapshots, the node uses the marker file and the preallocated next
+    /// segment to detect a missing or truncated last segment.
+    /// </summary>
     private static bool IsReadAtStart(string name) =>
         IsJournalFile(name) || name == JournalFiles.Prepared || name.EndsWith(JournalFiles.MarkerExtension, StringComparison.Ordinal);
 

@@ -3,7 +3,7 @@ using Mosaik.FileSystem.Driver;
 
 namespace Mosaik.Cli.Folders;
 
-/// <summary>Creates a file that only its owner can read, and that appears under its name only when it is completely on disk.</summary>
+/// <summary>Creates a file atomically, by writing a temporary file and renaming it. Only the owner can read the file.</summary>
 internal static class NewFile
 {
     /// <summary>Creates the file.</summary>

@@ -37,7 +37,7 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
         ? [.. Directory.EnumerateDirectories(groups).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsId).Select(GroupId.From).Order()]
         : [];
 
-    /// <summary>Opens a data directory, or throws if the path is not one.</summary>
+    /// <summary>Opens a data directory. Throws if the path is not a data directory.</summary>
     public static NodeFolder Open(string path) => Find(path) ?? throw new ToolException(Directory.Exists(path)
         ? $"'{path}' is not a data directory: it has no file named 'node'; use the directory that the node "
             + "is started with"
@@ -78,7 +78,9 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
         };
     }
 
-    /// <summary>Returns a group's metadata, or null if it is unreadable. Reading the whole group reports that error.</summary>
+    /// <summary>
+    /// Returns a group's metadata, or null if it is unreadable. The error is reported later, when the caller reads the whole group.
+    /// </summary>
     public GroupFile? TryReadMetadata(GroupId group)
     {
         try

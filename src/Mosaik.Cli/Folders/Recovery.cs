@@ -13,7 +13,7 @@ namespace Mosaik.Cli.Folders;
 /// </summary>
 internal static class Recovery
 {
-    // Outside the directory of the groups, so that a node ignores it.
+    // The staging directory for a restore. It is outside the groups directory, so a starting node ignores it.
     private const string StagingName = "restoring.tmp";
 
     /// <summary>Throws if the peer cannot become the only voter with this data.</summary>
@@ -43,7 +43,8 @@ internal static class Recovery
         {
             var folder = root.Open(StagingName);
 
-            // Use a new incarnation, because the original member may have voted or acknowledged entries since the backup.
+            // An incarnation identifies one lifetime of a member's stored state. The restored member needs a new incarnation, because the
+            // original member may have voted or acknowledged entries after the backup was taken.
             var incarnation = Incarnation.Random(RandomSource.Cryptographic);
             foreach (var name in backup.Files.List().Where(FrozenFolder.IsJournalFile))
                 Copy(backup.Files[name], folder, name, incarnation, cancellation);

@@ -5,8 +5,10 @@ namespace Mosaik.Cli.Folders;
 /// <summary>The result of scanning the batches of a log segment.</summary>
 /// <param name="Header">The segment header.</param>
 /// <param name="End">The offset after the last consecutive valid batch.</param>
-/// <param name="NextBatch">The number of the batch that is expected at that offset.</param>
-/// <param name="HasGap">Whether there are valid batches at a later offset.</param>
+/// <param name="NextBatch">The sequence number of the batch that is expected at <paramref name="End"/>.</param>
+/// <param name="HasGap">
+/// Whether valid batches exist beyond <paramref name="End"/>, which means that a batch in between is missing or corrupted.
+/// </param>
 /// <param name="IsTruncated">Whether the file is shorter than when it was created.</param>
 internal sealed record SegmentScan(SegmentHeader Header, long End, ulong NextBatch, bool HasGap, bool IsTruncated)
 {

@@ -17,16 +17,16 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
 {
     public const string MetadataFileName = "group";
 
-    /// <summary>The prefix that <see cref="ProblemOf"/> gives to a corruption.</summary>
+    /// <summary>The prefix of the text that <see cref="ProblemOf"/> returns for corrupted data.</summary>
     public const string Corrupted = "corrupted: ";
 
     /// <summary>Whether the group has a voter set, and therefore needs a quorum.</summary>
     public bool HasVoterSet => Safety.VoterCount > 0;
 
-    /// <summary>The last entry that is known to be committed.</summary>
+    /// <summary>The index of the last entry that is known to be committed.</summary>
     public ulong Committed => Math.Min(Restored.HardState.Committed.Value, Log.Last.Index.Value);
 
-    /// <summary>Reads and verifies the same files as a starting node.</summary>
+    /// <summary>Reads and verifies a group's files in the same way as a node does at startup.</summary>
     /// <exception cref="IOException">The files are corrupted, or were written by a later version.</exception>
     public static StoredGroup Read(FrozenFolder folder, GroupId id)
     {
@@ -41,7 +41,7 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
             : throw new JournalDamagedException("all log segments are missing");
     }
 
-    /// <summary>Describes a read error as a clause for a message.</summary>
+    /// <summary>Describes a read error, without a trailing period so that the text can be embedded in another message.</summary>
     public static string ProblemOf(Exception error) =>
         error is JournalDamagedException ? Corrupted + error.Message : error.Message.TrimEnd('.');
 

@@ -5,7 +5,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Cli.Groups;
 
-/// <summary><c>mosaik group backup-all</c>: one backup file for each group of a data directory.</summary>
+/// <summary><c>mosaik group backup-all</c>: writes one backup file for each group in a data directory.</summary>
 internal static class BackupAllCommand
 {
     private const int MaxNameLength = 60;
@@ -32,7 +32,7 @@ internal static class BackupAllCommand
         var (written, failed) = (0, 0);
         foreach (var id in node.Groups)
         {
-            // One group that cannot be read must not keep the others from being backed up.
+            // If a group cannot be read, report the error and continue with the remaining groups.
             try
             {
                 if (Write(node, id, target, cancellation) is not { } report)
@@ -53,7 +53,7 @@ internal static class BackupAllCommand
             throw new ToolException("this member has no log entries for any group, so there is nothing to back up");
     }
 
-    /// <returns>A line for the user; null if the group has no entries.</returns>
+    /// <returns>The result message to print, or null if the group was skipped because it has no log entries.</returns>
     private static string? Write(NodeFolder node, GroupId id, string target, CancellationToken cancellation)
     {
         using var folder = FrozenFolder.Capture(node.PathOf(id));

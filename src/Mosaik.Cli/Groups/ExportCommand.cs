@@ -15,7 +15,7 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Cli.Groups;
 
-/// <summary><c>mosaik group export</c>: replays the directory of a collection, and writes its items as JSON Lines.</summary>
+/// <summary><c>mosaik group export</c>: rebuilds a collection from its stored snapshot and log, and writes its items as JSON Lines.</summary>
 internal static class ExportCommand
 {
     public static Command Create()
@@ -65,7 +65,8 @@ internal static class ExportCommand
 
     private static ExportedState StateOf(StoredGroup group, OfflineReplica replica, bool agreesOnTime, CancellationToken cancellation)
     {
-        // The group's time precedes the snapshot and each command.
+        // If the group has a replicated clock (agreesOnTime), the first snapshot chunk holds the clock's time, and each command starts with
+        // a timestamp.
         Replay(group, (chunks, _) => replica.Load(new(chunks.Skip(agreesOnTime ? 1 : 0))), agreesOnTime ? Apply : command => replica.Apply(command, 0), cancellation);
         return replica.Export();
 
@@ -77,7 +78,8 @@ internal static class ExportCommand
         }
     }
 
-    // Replays all entries, as a backup includes them: the commit index on disk may lag behind the acknowledged writes.
+    // Replays the whole log, including the entries after the stored commit index, because that index may lag behind the acknowledged
+    // writes. A backup includes the same entries.
     private static void Replay(
         StoredGroup group, Action<IEnumerable<ReadOnlyMemory<byte>>, LogCursor> restore, Action<ReadOnlySpan<byte>> apply, CancellationToken cancellation)
     {

@@ -26,7 +26,7 @@ internal static class ListCommand
     /// <summary>Returns the condition of a group whose files are readable.</summary>
     public static string ConditionOf(StoredGroup group) => group.Metadata.Condition == FolderCondition.StaleCopy ? StaleCopy : Intact;
 
-    /// <summary>Scripts depend on the released values of the JSON field <c>condition</c>.</summary>
+    /// <summary>Maps a condition to its legacy value in the JSON field <c>condition</c>, which existing scripts depend on.</summary>
     private static string JsonValueOf(string condition) => condition switch
     {
         Intact => "whole",
@@ -69,7 +69,9 @@ internal static class ListCommand
         return ExitCode.Success;
     }
 
-    /// <summary>Returns a read error as the condition, so that the other groups are still listed.</summary>
+    /// <summary>
+    /// Reads a group. A read error is returned in <c>Condition</c> instead of being thrown, so that the other groups are still listed.
+    /// </summary>
     private static (StoredGroup? Group, long Bytes, string Condition) TryRead(NodeFolder node, GroupId id)
     {
         long bytes = 0;

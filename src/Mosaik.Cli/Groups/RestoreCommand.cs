@@ -50,7 +50,7 @@ internal static class RestoreCommand
         await parsed.InvocationConfiguration.Error.WriteLineAsync(RecoverCommand.NextSteps);
     }
 
-    /// <summary>Creates a data directory with a node identity, as a node's first start does.</summary>
+    /// <summary>Creates a data directory with a node identity, in the same way as a node does when it first starts.</summary>
     private static NodeFolder InitializeDirectory(string path, BackupFile backup, StoredGroup group, SecretKey? given)
     {
         // An application with a configured identity would reject a directory with a generated key.

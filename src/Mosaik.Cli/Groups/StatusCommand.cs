@@ -56,7 +56,7 @@ internal static class StatusCommand
                 : $"none of the discovered nodes is a member of group '{filter}'; omit the name to list all groups");
         }
 
-        // Members whose reports are still in flight must not be mistaken for members that send none.
+        // While status reports are still arriving, fail instead of wrongly showing that no member of a group sends reports.
         if (!overview.IsSettled && groups.Exists(static group => group.Members.All(static m => m.Status is null)))
             throw new ToolException("not all members have answered yet, so the state of their groups is unknown; allow more time with --wait");
         foreach (var group in groups)
@@ -75,7 +75,7 @@ internal static class StatusCommand
     private static string? WriteBlockerOf(GroupView group) =>
         group.MissingVoters ?? (group is { Leader: null, Committed: not null } ? "it has no leader" : null);
 
-    /// <summary>Returns the discovered members, followed by the absent voters.</summary>
+    /// <summary>Returns the discovered members, followed by the voters that were not discovered.</summary>
     private static List<Member> MembersOf(GroupView group) =>
     [
         .. group.Members.Select(static m => new Member(m.Node, m.Role, m.Status)),

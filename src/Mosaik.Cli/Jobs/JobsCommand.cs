@@ -13,7 +13,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Jobs;
 
-/// <summary><c>mosaik jobs list|running|dead|export|requeue|remove|remove-group</c>.</summary>
+/// <summary><c>mosaik jobs</c>: inspects and exports work queues, requeues or removes dead letters, and removes consumer groups.</summary>
 internal static class JobsCommand
 {
     private static readonly Argument<string> Queue = GroupCommands.NonEmptyArgument("QUEUE", "The name of the work queue.");
@@ -98,7 +98,10 @@ internal static class JobsCommand
         }
     }
 
-    /// <summary>Joins a queue as a learner, with the type and the safety mode that its members announce. Returns null if no leader answers.</summary>
+    /// <summary>
+    /// Joins a work queue as a learner (non-voting member), using the job type and safety mode that the members announce. Returns null if
+    /// no leader responds.
+    /// </summary>
     private static async Task<JobDriver?> OpenAsync(Node node, string name, TimeSpan wait, CancellationToken cancellation)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -106,7 +109,7 @@ internal static class JobsCommand
         var (queue, secret) = (default(JobDriver), CollectionCommands.SecretOf(node.Parsed));
         try
         {
-            // The members of a queue with a secret do not announce its type.
+            // If the queue has a secret, its members do not announce the job type, so assume JSON.
             var assumed = new CollectionShape(QueueType.Instance, [new RawType(DatumFormat.Json().WireName ?? "")]);
             var (shape, safety) = await new CollectionSearch(node, name, assumed, isGiven: []) { Secret = secret }.FindAsync(timeout.Token);
             var options = new WorkQueueOptions { Safety = safety, Secret = secret, Role = GroupRole.Learner, IsStored = false };

@@ -6,13 +6,17 @@ using PolyType;
 namespace Mosaik.Cli.Values;
 
 /// <summary>
-/// A key or value of a type that is unknown to the CLI. Collections delimit each key and value, so decoding consumes all remaining bytes.
+/// A serialized key or value whose type is unknown to the CLI. A collection stores each key and value in its own buffer, so decoding simply
+/// takes the whole buffer.
 /// </summary>
 /// <param name="Bytes">The encoded key or value.</param>
 [GenerateShape, PostcardConverter(typeof(RawConverter))]
 internal readonly partial record struct RawBytes(ReadOnlyMemory<byte> Bytes)
 {
-    /// <summary>Stands in for JSON and for custom formats, whose values replicas compare only by their bytes.</summary>
+    /// <summary>
+    /// A pass-through format that the CLI uses in place of JSON and custom formats. Replicas compare values in those formats byte by byte,
+    /// so no decoding is needed.
+    /// </summary>
     public static DatumFormat Format { get; } = DatumFormat.Of("raw", new Codec());
 
     public bool Equals(RawBytes other) => Bytes.Span.SequenceEqual(other.Bytes.Span);

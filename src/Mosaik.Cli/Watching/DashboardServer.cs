@@ -18,8 +18,8 @@ internal sealed class DashboardServer : IAsyncDisposable
     private readonly HttpResponder _responder;
     private int _openPages;
 
-    /// <summary>Starts to listen.</summary>
-    /// <param name="watcher">Provides the views of the network.</param>
+    /// <summary>Starts the HTTP server.</summary>
+    /// <param name="watcher">Provides the network overview and its updates.</param>
     /// <param name="localAddress">The address at which other nodes can reach this node.</param>
     /// <param name="port">The port, or 0 for any free port.</param>
     /// <exception cref="ToolException">The port is in use.</exception>
@@ -55,7 +55,7 @@ internal sealed class DashboardServer : IAsyncDisposable
             await exchange.RespondAsync("404 Not Found", "text/plain", "Not found. The paths are / and /state.json.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Sends one event per view update until the browser disconnects.</summary>
+    /// <summary>Sends one server-sent event per overview update until the browser disconnects.</summary>
     private async Task SendEventsAsync(HttpExchange exchange, CancellationToken cancellation)
     {
         try

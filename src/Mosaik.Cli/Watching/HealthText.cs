@@ -6,7 +6,7 @@ namespace Mosaik.Cli.Watching;
 /// <summary>Formats health reports and events for the terminal.</summary>
 internal static class HealthText
 {
-    /// <summary>Renders the headline with its cause, impact and fix, followed by the other problems.</summary>
+    /// <summary>Renders the health summary and the most severe problem with its cause, impact and fix, followed by the other problems.</summary>
     /// <param name="overview">The network.</param>
     /// <param name="width">Characters per line.</param>
     /// <param name="isShort">Whether to omit the details of the other problems.</param>
@@ -36,6 +36,6 @@ internal static class HealthText
     public static string TimeOf(DateTimeOffset time, DateTimeOffset now) =>
         time.ToLocalTime().ToString(time.ToLocalTime().Date == now.ToLocalTime().Date ? "HH:mm:ss" : "yyyy-MM-dd HH:mm:ss");
 
-    /// <summary>Returns a name prefix, so that health is never indicated by color alone.</summary>
+    /// <summary>Returns the severity marker ("!" or "!!") that precedes a name, so that health is never indicated by color alone.</summary>
     public static string MarkOf(Level level) => level switch { Level.Healthy => "", Level.Degraded => "! ", _ => "!! " };
 }

@@ -50,7 +50,7 @@ internal static class Screen
         return [.. lines.Take(height)];
     }
 
-    /// <summary>Describes whether a node responds, and since when.</summary>
+    /// <summary>Describes a node's state, with its uptime or the time at which it stopped responding.</summary>
     public static string StateOf(NodeView node, DateTimeOffset now) => node switch
     {
         { Outage: { } outage } => $"{(node.State == NodeState.Unresponsive ? "no answer" : "unreachable")} since {HealthText.TimeOf(outage.Since, now)}",

@@ -54,7 +54,9 @@ internal sealed record ScreenState
 
 internal enum Sorting
 {
+    /// <summary>By health, with the most severe problems first.</summary>
     Trouble,
+
     Name,
 
     /// <summary>By CPU usage, write rate or message rate.</summary>

@@ -3,7 +3,10 @@ using System.Globalization;
 namespace Mosaik.Cli.Watching;
 
 /// <summary>A text table that omits columns if they do not all fit.</summary>
-/// <param name="columns">The column titles and ranks. The highest rank is omitted first, and rank 0 is never omitted.</param>
+/// <param name="columns">
+/// The column titles and ranks. If the table is too wide, the column with the largest rank is dropped first. Columns with rank 0 are never
+/// dropped.
+/// </param>
 internal sealed class TextTable(params (string Title, int Rank)[] columns)
 {
     private const string Gap = "  ";

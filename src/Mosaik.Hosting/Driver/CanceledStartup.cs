@@ -2,13 +2,13 @@ namespace Mosaik.Hosting.Driver;
 
 /// <summary>Makes a process exit normally if it is asked to shut down while its host is still starting.</summary>
 /// <remarks>
-/// The host then cancels its startup, the web server throws, and nothing in <c>app.Run()</c> catches the exception, so the process would
-/// abort with a core dump. A node starts before the server and makes this window many times longer. By the time the exception leaves
-/// <c>Main</c>, the host is disposed and the node has left the network.
+/// A shutdown request cancels the host's startup, which makes the web server throw. <c>app.Run()</c> does not catch that exception, so the
+/// process would abort with a core dump. Mosaik makes this much more likely, because starting the node delays the web server's startup.
+/// Exiting is safe: when the exception escapes <c>Main</c>, the host has been disposed and the node has left the network.
 /// </remarks>
 internal static class CanceledStartup
 {
-    /// <summary>Turns an unhandled cancellation by the token <paramref name="startupToken"/> into a normal exit.</summary>
+    /// <summary>Exits the process normally if canceling <paramref name="startupToken"/> causes an unhandled exception.</summary>
     public static void SuppressCrash(CancellationToken startupToken) => AppDomain.CurrentDomain.UnhandledException += (_, unhandled) =>
     {
         if (unhandled.ExceptionObject is OperationCanceledException cancelled && cancelled.CancellationToken == startupToken)

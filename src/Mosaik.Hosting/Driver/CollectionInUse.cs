@@ -1,4 +1,7 @@
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>A marker service for a collection that the host opens itself, so that its configuration section is not reported as unused.</summary>
+/// <summary>
+/// Marks a collection that an integration opens directly instead of registering it with the builder. The marker prevents a warning that the
+/// collection's configuration section is unused.
+/// </summary>
 internal sealed record CollectionInUse(string Name);

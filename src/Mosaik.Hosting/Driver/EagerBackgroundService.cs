@@ -4,8 +4,8 @@ namespace Mosaik.Hosting.Driver;
 
 /// <summary>A background service that starts its work synchronously in <see cref="StartAsync"/>.</summary>
 /// <remarks>
-/// The base class only queues the work. If a later service fails to start, the queued work is canceled, and the host logs that as a second,
-/// misleading failure.
+/// <see cref="BackgroundService"/> only queues the work on the thread pool. If a later service then fails to start, the queued work is
+/// canceled, and the host logs the cancellation as a second, misleading failure.
 /// </remarks>
 internal abstract class EagerBackgroundService : BackgroundService
 {
@@ -27,13 +27,13 @@ internal abstract class EagerBackgroundService : BackgroundService
     {
         _stop.Cancel();
         if (_work is not null)
-            await _work.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // The host reports its errors.
+            await _work.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the host logs failures
     }
 
     /// <inheritdoc/>
     public override void Dispose()
     {
-        // The source is not disposed, because a host may still stop its services afterwards.
+        // Do not dispose the token source, because the host may call StopAsync after Dispose.
         _stop.Cancel();
         base.Dispose();
     }

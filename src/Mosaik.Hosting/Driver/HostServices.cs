@@ -6,7 +6,7 @@ using Microsoft.Extensions.Options;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Resolves the host services that a node and the integrations use.</summary>
+/// <summary>Resolves the host services that are used by the node and by integrations such as the SignalR backplane.</summary>
 internal static class HostServices
 {
     extension(IServiceProvider provider)
@@ -19,7 +19,10 @@ internal static class HostServices
         /// <summary>How long services may take to stop; it may be infinite.</summary>
         public TimeSpan ShutdownTimeout => (provider.GetService<IOptions<HostOptions>>()?.Value ?? new HostOptions()).ShutdownTimeout;
 
-        /// <summary>Returns the node that an integration uses. The error for a missing node names the integration's registration method.</summary>
+        /// <summary>
+        /// Resolves the node for an integration. If the node is not registered, throws an exception that mentions
+        /// <paramref name="method"/>, the integration's registration method.
+        /// </summary>
         public Network RequireNode(string method, string? key = null) =>
             (key is null ? provider.GetService<Network>() : provider.GetKeyedService<Network>(key)) ?? throw new InvalidOperationException(key is null
                 ? $"{method} requires a Mosaik node. Call services.AddMosaik(\"network name\") before or after it."

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Log messages of hosts, event ids 7000–7099 and 7204–7209.</summary>
+/// <summary>The hosting log messages, with event ids 7000–7099, 7204–7209 and 7830.</summary>
 internal static partial class HostingLog
 {
     [LoggerMessage(7001, LogLevel.Warning,

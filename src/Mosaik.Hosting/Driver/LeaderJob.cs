@@ -7,10 +7,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Runs a service while this node leads a group. Each run creates a new instance in a new scope.</summary>
+/// <summary>
+/// Runs a hosted service while this node is the leader of a group. Each run creates a new service instance in a new dependency injection
+/// scope.
+/// </summary>
 /// <remarks>
-/// A failure of the service never reaches the host. Every new leader runs the same service, so one bad entry would otherwise stop all
-/// replicas and lose their data.
+/// Exceptions from the service are logged and never propagate to the host. Every new leader runs the same service, so data that crashes the
+/// service would otherwise stop one replica after another, and the replicas' data would be lost.
 /// </remarks>
 internal sealed class LeaderJob(IServiceProvider provider, string name, Func<IServiceProvider, IHostedService> factory)
 {
@@ -21,7 +24,7 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
     private readonly TimeSpan _shutdownTimeout = provider.ShutdownTimeout;
 
     /// <summary>Runs until <paramref name="stop"/> is canceled or the group stops. Never throws.</summary>
-    /// <param name="when">The group's conditions.</param>
+    /// <param name="when">Provides awaitable conditions for the group's state, such as leadership.</param>
     /// <param name="stop">Requests a graceful stop of the service.</param>
     /// <param name="abort">Signals that the time for a graceful stop has elapsed.</param>
     public async Task RunAsync(GroupWhen when, CancellationToken stop, CancellationToken abort)
@@ -39,7 +42,7 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
                     backoff = InitialBackoff;
                 if (failure is null)
                     continue;
-                var delay = Task.Delay(backoff, _time, stop); // starts at the failure, however long logging takes
+                var delay = Task.Delay(backoff, _time, stop); // started first, so that slow logging does not extend the backoff
                 HostingLog.JobFailed(_logger, failure, name, DurationText.Format(backoff));
                 await delay.ConfigureAwait(false);
                 backoff = backoff * 2 < MaxBackoff ? backoff * 2 : MaxBackoff;
@@ -74,7 +77,7 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
         }
 
         lifetime.Cancel();
-        await stopRequested.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the next wait reports a stopped group
+        await stopRequested.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // RunAsync detects a stopped group
         if (service is not null)
             await StopAsync(service, hasFailed: failure is not null, abort).ConfigureAwait(false);
         if (scope is { } createdScope)
@@ -84,7 +87,7 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
 
     private static async Task ServeAsync(IHostedService service, Task stopRequested)
     {
-        // As in a host, the startup token cancels only the startup. A running service is stopped by StopAsync.
+        // The token passed to StartAsync cancels only the startup, as in the .NET host. A running service is stopped by StopAsync.
         using (var startupCancellation = new CancellationTokenSource())
         {
             var start = StartAsync(service, startupCancellation.Token);
@@ -100,7 +103,7 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
             }
         }
 
-        // A service that has finished its work is not restarted before the next term.
+        // If the service completes normally, it is not restarted until this node loses and regains leadership.
         if (service is BackgroundService { ExecuteTask: { } work } && await Task.WhenAny(stopRequested, work).ConfigureAwait(false) == work)
             await work.ConfigureAwait(false);
         await stopRequested.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -115,7 +118,8 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
     }
 
     /// <summary>
-    /// Stops the service as a host does: runs every step even if one fails, with a token that is canceled after the shutdown timeout.
+    /// Stops the service in the same way as the .NET host. Every lifecycle method is called even if an earlier method fails, and the
+    /// cancellation token fires after the shutdown timeout.
     /// </summary>
     private async Task StopAsync(IHostedService service, bool hasFailed, CancellationToken abort)
     {

@@ -3,17 +3,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>
-/// Runs all leader-only services of one group. At shutdown it stops them together and then steps down, so that another node takes over
-/// while the host's other services are still stopping.
+/// Runs all leader-only services of one group. At shutdown, the services are stopped together and the node then steps down as leader.
+/// Another node can therefore take over while the rest of the host is still stopping.
 /// </summary>
 internal sealed class LeaderJobSupervisor(IServiceProvider provider, NodeComponent group) : IDisposable
 {
-    // Without a delay between step-downs, two hosts that stop together would pass leadership back and forth, and a group accepts no
-    // commands during a transfer.
+    // The delays between attempts to step down. Without a delay, two hosts that are both shutting down would pass leadership back and
+    // forth. That would block writes, because a group accepts no commands during a leadership transfer.
     private static readonly TimeSpan DelayAfterSuccess = TimeSpan.FromSeconds(1), DelayAfterFailure = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
-    private readonly GroupLeadership _leadership = group.Leadership!(provider); // only groups have leaders
+    private readonly GroupLeadership _leadership = group.Leadership!(provider); // never null for a group
     private readonly TimeProvider _time = provider.Clock;
     private readonly List<Task> _work = [];
     private readonly CancellationTokenSource _stop = new(), _abort = new(), _disposed = new();
@@ -38,8 +38,8 @@ internal sealed class LeaderJobSupervisor(IServiceProvider provider, NodeCompone
     }
 
     /// <summary>
-    /// Also stops the jobs if the host was never stopped. The token sources are not disposed: they have no timers, and jobs may still use
-    /// them.
+    /// Cancels the jobs, in case the host was disposed without being stopped. The token sources are not disposed, because they own no
+    /// timers and running jobs may still use them.
     /// </summary>
     public void Dispose()
     {
@@ -50,7 +50,7 @@ internal sealed class LeaderJobSupervisor(IServiceProvider provider, NodeCompone
 
     private async Task StopOnceAsync(Task[] jobs)
     {
-        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // no service is stopped under the lock
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // leave the caller's lock first
         _stop.Cancel();
         await Task.WhenAll(jobs).ConfigureAwait(false);
         var declining = DeclineLeadershipAsync(_disposed.Token);

@@ -3,7 +3,10 @@ using Microsoft.Extensions.Hosting;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>The hosted service that starts and stops a leader-only service in the host's service order.</summary>
+/// <summary>
+/// Adapts a leader-only service to <see cref="IHostedService"/>, so that the host starts and stops it in registration order with the other
+/// hosted services.
+/// </summary>
 /// <param name="provider">The host's services.</param>
 /// <param name="group">The group whose leader runs the service.</param>
 /// <param name="name">The service's name in logs.</param>

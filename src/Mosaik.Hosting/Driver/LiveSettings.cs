@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>
-/// A configuration source backed by a replicated map. It is added before the node exists, and <see cref="LiveSettingsService"/> connects it
-/// later.
+/// A configuration source backed by a replicated map. The source is added before the node exists; <see cref="LiveSettingsService"/>
+/// connects it to the map when the host starts.
 /// </summary>
 internal sealed class LiveSettings(string name, Func<CollectionOptions, CollectionOptions>? configure) : ConfigurationProvider, IConfigurationSource
 {
@@ -31,7 +31,10 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
         return map;
     }
 
-    /// <summary>Whether the configuration lags behind the map, and has never caught up with it while the map was online.</summary>
+    /// <summary>
+    /// Whether the readiness check must wait because the map has values that have not been applied to the configuration yet. After the
+    /// configuration has matched the online map once, this method always returns false.
+    /// </summary>
     public bool IsPending()
     {
         lock (_lock)
@@ -46,7 +49,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
     }
 
     /// <summary>Applies the entries of the map, and notifies the listeners if the settings have changed.</summary>
-    /// <exception cref="AggregateException">A listener has thrown; the entries are applied.</exception>
+    /// <exception cref="AggregateException">A change listener threw an exception. The entries were applied regardless.</exception>
     public void Apply(IEnumerable<KeyValuePair<string, string>> entries)
     {
         var data = SettingsOf(entries);
@@ -59,7 +62,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
         }
         finally
         {
-            // Cached options keep their old values until the listeners have run.
+            // Mark the settings as applied only now, because cached options keep their old values until the change listeners have run.
             lock (_lock)
                 _applied = data;
         }
@@ -76,7 +79,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
         }
         catch (MosaikException error) when (error is CollectionClosedException or CollectionOfflineException)
         {
-            return false; // the map has failed or is suspended, which its own readiness reports
+            return false; // the map has failed or is suspended; the map's own readiness check reports that
         }
     }
 

@@ -10,7 +10,7 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : E
 {
     private (LiveSettings Settings, Map<string, string> Map)[] _sources = [];
 
-    /// <summary>Opens the maps here, so that invalid options fail the host's startup.</summary>
+    /// <summary>Opens the maps during startup, so that invalid options prevent the host from starting.</summary>
     public override Task StartAsync(CancellationToken cancellationToken)
     {
         var starter = provider.GetRequiredKeyedService<NodeStarter>(MosaikBuilder.RootSection);
@@ -18,7 +18,10 @@ internal sealed partial class LiveSettingsService(IServiceProvider provider) : E
         return base.StartAsync(cancellationToken);
     }
 
-    /// <summary>The maps stay open until the node leaves, which transfers their leadership.</summary>
+    /// <summary>
+    /// Watches the maps for changes. This service does not close the maps. They are closed when the node leaves the network, which also
+    /// transfers leadership of each map to another node.
+    /// </summary>
     protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
         Task.WhenAll(_sources.Select(source => WatchAsync(source.Settings, source.Map, stoppingToken)));
 

@@ -5,8 +5,9 @@ using Mosaik.Hosting.Settings;
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>
-/// Makes a node leave its network after all other hosted services have stopped, or at the latest just before the shutdown timeout. A
-/// process supervisor with the same timeout kills the process then, and peers would notice only after their own timeouts.
+/// Makes a node leave its network after all other hosted services have stopped, but no later than shortly before the host's shutdown
+/// timeout. A process supervisor may kill the process when that timeout expires. If the node had not left by then, its peers would have to
+/// wait for failure detection.
 /// </summary>
 /// <remarks>This service is registered first, so the host stops it last.</remarks>
 internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter starter) : IHostedLifecycleService, IDisposable
@@ -20,7 +21,9 @@ internal sealed class NodeDeparture(IServiceProvider provider, NodeStarter start
     private Task? _deadlineTask;
     private long? _stoppingAt;
 
-    /// <summary>How long after the start of the shutdown the node has to leave; null if the host has no timeout.</summary>
+    /// <summary>
+    /// The time from the start of the shutdown until the node must start leaving, or null if the host has no shutdown timeout.
+    /// </summary>
     private TimeSpan? LeaveDeadline => provider.ShutdownTimeout is var timeout && timeout != Timeout.InfiniteTimeSpan
         ? timeout - (timeout / 4 < LeaveReserve ? timeout / 4 : LeaveReserve)
         : null;

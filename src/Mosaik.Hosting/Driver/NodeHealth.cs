@@ -10,33 +10,36 @@ namespace Mosaik.Hosting.Driver;
 /// </summary>
 internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network, (bool IsHealthy, IEnumerable<string> Reasons)> check) : IHealthCheck
 {
-    /// <summary>The check that fails when a restart of the process is the fix.</summary>
+    /// <summary>Creates the liveness check, which fails when the process needs to be restarted.</summary>
     public static HealthCheckRegistration Liveness(NodeRegistration registration) => Register(registration.HealthName, "live", registration.ServiceKey, static (_, network) =>
     {
         var result = network.CheckReadiness();
         return (!result.NeedsRestart, result.RestartReasons);
     });
 
-    /// <summary>The check that fails while the replica must not receive requests.</summary>
+    /// <summary>Creates the readiness check, which fails while the replica must not receive requests.</summary>
     public static HealthCheckRegistration Readiness(NodeRegistration registration) => Register(registration.HealthName + "-ready", "ready", registration.ServiceKey, (starter, network) =>
     {
         var result = network.CheckReadiness();
         string[] pending = registration.Key is not null ? [] :
             [.. LiveSettings.Of(starter.Services).Where(static s => s.IsPending()).Select(static s => $"The live settings \"{s.Name}\" have not been applied yet.")];
 
-        // Replicas that reach each other directly serve without their relay.
+        // A disconnected relay is reported but does not fail the check, because replicas may still reach each other directly.
         var lacksRelay = starter.Options?.Relay != RelayMode.Disabled && !network.Local.Address.Relays.Any();
         return (result.IsReady && pending.Length == 0, [.. result.Reasons, .. pending, .. lacksRelay ? ["No relay is connected."] : (string[])[]]);
     });
 
-    /// <summary>A separately named check for one component of the default node. <see cref="Readiness"/> also covers that component.</summary>
+    /// <summary>
+    /// Creates an additional readiness check for a single component (such as a collection) of the default node. The <see cref="Readiness"/>
+    /// check also covers that component.
+    /// </summary>
     public static HealthCheckRegistration ForComponent(string checkName, string kind, string name) => Register(checkName, "ready", MosaikBuilder.RootSection, (_, network) =>
     {
         var result = network.CheckReadiness(component => component.Kind == kind && component.Name == name);
         return (result.IsReady, result.Reasons);
     });
 
-    /// <summary>Whether too few replicas have opened a collection to elect a leader.</summary>
+    /// <summary>Whether the collection cannot elect a leader yet because too few replicas have opened it.</summary>
     public static bool IsAwaitingReplicas(CollectionReader collection) => collection.IsAwaitingReplicas;
 
     /// <inheritdoc/>

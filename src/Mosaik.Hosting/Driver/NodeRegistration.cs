@@ -25,13 +25,15 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
     /// <summary>The name of the liveness check, and the prefix of the readiness check's name.</summary>
     public string HealthName => key is null ? "mosaik" : $"mosaik-{key}";
 
-    /// <summary>All nodes of the host if this node was registered first; otherwise empty.</summary>
+    /// <summary>
+    /// The registrations of all nodes in the host. Only the first registration holds this list; in later registrations it is empty.
+    /// </summary>
     public List<NodeRegistration> Nodes { get; } = [];
 
     /// <summary>The components that the node opens, in this order, when the host starts.</summary>
     public IReadOnlyList<NodeComponent> Components => _components;
 
-    /// <summary>The format set in code, or null to use the configured format.</summary>
+    /// <summary>The serialization format passed to <c>UseFormat</c>, or null to use the format from the configuration.</summary>
     public DatumFormat? Format { get; set; }
 
     /// <summary>Applies the application's callback to <paramref name="options"/>.</summary>
@@ -50,6 +52,7 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
 /// <param name="Open">Opens the component, or returns it if it is already open.</param>
 internal sealed record NodeComponent(string Kind, string Name, Type Type, Func<IServiceProvider, object> Open)
 {
+    /// <summary>Resolves the group's leadership. Null if the component is not a group.</summary>
     public Func<IServiceProvider, GroupLeadership>? Leadership { get; init; }
 
     /// <inheritdoc/>
@@ -57,6 +60,6 @@ internal sealed record NodeComponent(string Kind, string Name, Type Type, Func<I
 }
 
 /// <summary>Non-generic access to the leadership of a group.</summary>
-/// <param name="When">The group's conditions.</param>
+/// <param name="When">Provides awaitable conditions for the group's state, such as leadership.</param>
 /// <param name="StepDownAsync">Transfers leadership to another member.</param>
 internal sealed record GroupLeadership(GroupWhen When, Func<CancellationToken, ValueTask<bool>> StepDownAsync);

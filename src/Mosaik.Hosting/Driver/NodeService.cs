@@ -12,7 +12,8 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
     /// <inheritdoc/>
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
-        // Throwing because of a shutdown request would crash the process, so the wait is cancelable only if OnlineTimeout prolongs it.
+        // A node normally starts quickly, so ignore cancellation: throwing here on a shutdown request would crash the process. Honor
+        // cancellation only if OnlineTimeout is set, because startup can then take a long time.
         var start = Starter.StartAsync();
         await start.WaitAsync(Starter.Options?.OnlineTimeout > TimeSpan.Zero ? cancellationToken : CancellationToken.None).ConfigureAwait(false);
         foreach (var component in registration.Components)
@@ -35,7 +36,8 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
         }
         catch
         {
-            // The exception stops the host but leaves the exit code at 0, and process supervisors decide on a restart by the exit code.
+            // Rethrowing stops the host but leaves the exit code at 0. Set a nonzero exit code so that a process supervisor restarts the
+            // process.
             if (Environment.ExitCode == 0)
                 Environment.ExitCode = 1;
             throw;

@@ -12,7 +12,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Starts a node once, on first use: by the host, or by a service that is created before the host starts.</summary>
+/// <summary>
+/// Starts a node exactly once, on first use. The first user is either the host, or a service that is created before the host starts.
+/// </summary>
 internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration registration) : IAsyncDisposable, IDisposable
 {
     private readonly ConcurrentQueue<string> _migrationSources = [];
@@ -30,22 +32,23 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// <summary>The options that the node was started with, or null before the start.</summary>
     public NetworkOptions? Options { get; private set; }
 
-    /// <summary>The safety mode of collections and groups that do not specify one.</summary>
+    /// <summary>The default safety mode for collections and groups.</summary>
     public Safety DefaultSafety => Network.Groups.DefaultSafety;
 
-    /// <summary>The format of collections and groups that do not specify one.</summary>
+    /// <summary>The default serialization format for collections and groups.</summary>
     public DatumFormat DefaultFormat => Network.Groups.Context.DefaultFormat;
 
     /// <summary>The running node.</summary>
     /// <remarks>
-    /// This property blocks, because services are created synchronously and one that needs a <see cref="Mosaik.Network"/> may be created
-    /// before the host starts. A node starts in milliseconds, on threads that do not depend on the caller.
+    /// This property blocks until the node has started. Dependency injection is synchronous, and a service that needs a
+    /// <see cref="Mosaik.Network"/> may be created before the host starts. Blocking is safe, because a node starts in milliseconds and does
+    /// not need the calling thread.
     /// </remarks>
-#pragma warning disable VSTHRD002, VSTHRD104 // there is no synchronization context that the start could need
+#pragma warning disable VSTHRD002, VSTHRD104 // startup does not use a synchronization context
     public Network Network => StartAsync().GetAwaiter().GetResult();
 #pragma warning restore VSTHRD002, VSTHRD104
 
-    /// <summary>Starts the node, or returns the task of the earlier start.</summary>
+    /// <summary>Starts the node on the first call. Later calls return the same task.</summary>
     /// <exception cref="MosaikConfigurationException">A setting is invalid. The message names the setting.</exception>
     public Task<Network> StartAsync()
     {
@@ -56,7 +59,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// <summary>Makes the node leave its network, if it was started. This method is idempotent.</summary>
     /// <param name="abortToken">Aborts the graceful shutdown.</param>
     /// <param name="handoverTime">
-    /// The remainder of the host's shutdown timeout, used to hand votes over. Ignored if the node has its own timeout.
+    /// The time left of the host's shutdown timeout, which the node may spend on transferring its voter roles to other members. Ignored if
+    /// the node's own <c>ShutdownTimeout</c> is configured.
     /// </param>
     public async Task LeaveAsync(CancellationToken abortToken, TimeSpan? handoverTime = null)
     {
@@ -86,7 +90,10 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// <summary>Records that a collection is the source of a migration, so that its settings are not reported as unused.</summary>
     public void AddMigrationSource(string name) => _migrationSources.Enqueue(name);
 
-    /// <summary>Warns about settings for unused collections. Migration sources are known only once all components are open.</summary>
+    /// <summary>
+    /// Warns about configuration sections for unused collections. Call this after all components are open, because the source collections
+    /// of migrations are not known earlier.
+    /// </summary>
     public void WarnOfUnusedCollections() => WarnOfUnusedSections($"{registration.Section}:Collections", CollectionNames().Union(_migrationSources, StringComparer.Ordinal));
 
     private async Task<Network> StartOnceAsync()
@@ -147,7 +154,9 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     public static bool AcceptsUnknownPeers(NetworkOptions options) => options.Key is null && options.TransportFactory is null
         && (options.Relay.Urls.Count > 0 || options.BindAddresses.Count == 0 || options.BindAddresses.Any(static endpoint => !IPAddress.IsLoopback(endpoint.Address)));
 
-    /// <summary>The first node of the host checks the settings of all nodes.</summary>
+    /// <summary>
+    /// Warns about likely configuration mistakes. Only the first registered node runs this check, which covers the settings of all nodes.
+    /// </summary>
     private void WarnOfLikelyTypos()
     {
         if (registration.Nodes.Count == 0 || provider.GetService<IConfiguration>() is not { } configuration)
@@ -156,7 +165,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             HostingLog.LikelyTypo(provider.Logger, key, problem);
     }
 
-    /// <summary>The names of the collections that read settings.</summary>
+    /// <summary>Returns the names of the collections that can be configured in the <c>Collections</c> section.</summary>
     private IEnumerable<string> CollectionNames()
     {
         var added = registration.Components.Where(static p => p.Kind is not ("group" or "producer" or "consumer" or "cache")).Select(static p => p.Name);
@@ -166,8 +175,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     }
 
     /// <summary>
-    /// A keyed node defaults to a subdirectory of the default node's directory. Relative paths start at the content root, because a
-    /// service's working directory is arbitrary.
+    /// Resolves the data directory. A node added with <c>AddKeyedMosaik</c> defaults to a subdirectory of the default node's data
+    /// directory. Relative paths are resolved against the content root, because a system service's working directory is unpredictable.
     /// </summary>
     private string? DataDirectoryOf(NodeSettings settings)
     {
@@ -182,8 +191,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     }
 
     /// <summary>
-    /// Unused sections are not an error, because several applications may share a configuration file. They deserve a warning, because a
-    /// misspelled name leaves a collection less safe than intended.
+    /// Warns about subsections that match no known name, because a misspelled name could leave a collection with weaker safety settings
+    /// than intended. This is not an error, because several applications may share one configuration file.
     /// </summary>
     private void WarnOfUnusedSections(string section, IEnumerable<string> known)
     {

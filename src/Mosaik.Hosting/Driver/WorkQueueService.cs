@@ -12,17 +12,24 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeCompone
 
     public override Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <summary>Starts after all hosted services, which may prepare what the handlers need, such as a database schema.</summary>
+    /// <summary>
+    /// Starts the workers after all hosted services have started, because job handlers may depend on those services, for example to create
+    /// a database schema.
+    /// </summary>
     public async Task StartedAsync(CancellationToken cancellationToken)
     {
-        // A release with a missing dependency must fail to start, instead of turning the backlog into dead letters.
+        // Resolve each worker once, so that a missing dependency fails the startup. Otherwise every queued job would fail and become a dead
+        // letter.
         var scope = provider.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
             registration.Workers.ForEach(worker => worker.Resolve(scope.ServiceProvider));
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Cancels the handlers before the web server drains its requests. <c>StopAsync</c> waits for them.</summary>
+    /// <summary>
+    /// Cancels the job handlers early, before the web server drains its requests. The host's later call to <c>StopAsync</c> waits for the
+    /// handlers to finish.
+    /// </summary>
     public Task StoppingAsync(CancellationToken cancellationToken) => StopAsync(new CancellationToken(canceled: true));
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;

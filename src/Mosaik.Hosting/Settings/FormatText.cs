@@ -6,7 +6,7 @@ namespace Mosaik.Hosting.Settings;
 internal static class FormatText
 {
     /// <summary>Reads <c>Json</c> or <c>Postcard</c>.</summary>
-    /// <exception cref="FormatException">The text names neither format.</exception>
+    /// <exception cref="FormatException">The text is neither <c>Json</c> nor <c>Postcard</c>.</exception>
     public static DatumFormat? Parse(string text) => SettingText.Read(text).ToUpperInvariant() switch
     {
         "JSON" => DatumFormat.Json(),

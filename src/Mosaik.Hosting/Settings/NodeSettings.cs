@@ -21,22 +21,24 @@ internal sealed record NodeSettings
 
     public string? Network { get; init; }
 
-    /// <summary>The node's display name; null = the host name.</summary>
+    /// <summary>The node's display name, or null to use the host name.</summary>
     public string? Name { get; init; }
 
-    /// <summary>The node identity key; null = generate one.</summary>
+    /// <summary>The node identity key, or null to generate a key.</summary>
     public SecretKey? Secret { get; init; }
 
-    /// <summary>The network key; null = none.</summary>
+    /// <summary>The network key, or null if the network has no key.</summary>
     public string? Key { get; init; }
 
     /// <summary>The previous network key, during key rotation.</summary>
     public string? PreviousKey { get; init; }
 
-    /// <summary>The number of voters for groups and collections that specify no safety mode; null = <c>Safety.Available</c>.</summary>
+    /// <summary>
+    /// The number of voters for groups and collections that specify no safety mode. If null, they use <c>Safety.Available</c>.
+    /// </summary>
     public int? Replicas { get; init; }
 
-    /// <summary>The failure domain of the node; null = unknown.</summary>
+    /// <summary>The node's failure domain, or null if it is unknown.</summary>
     public string? Zone { get; init; }
 
     public string? ClusterId { get; init; }
@@ -45,7 +47,7 @@ internal sealed record NodeSettings
 
     public string? DiskQuota { get; init; }
 
-    /// <summary>The format of the application's values; null = not set.</summary>
+    /// <summary>The default serialization format, or null if it is not configured.</summary>
     public DatumFormat? Format { get; init; }
 
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
@@ -59,7 +61,10 @@ internal sealed record NodeSettings
     /// <summary>The Mainline DHT nodes used for discovery.</summary>
     public IReadOnlyList<string> DhtNodes { get; init; } = [];
 
-    /// <summary>Relays for peers that cannot be reached directly. The single value <c>public</c> selects n0's public relays.</summary>
+    /// <summary>
+    /// Relays for peers that cannot be reached directly. The single value <c>public</c> selects the public iroh relays, which the company
+    /// n0 operates.
+    /// </summary>
     public IReadOnlyList<string> Relays { get; init; } = [];
 
     /// <summary>The access token for private relays.</summary>
@@ -75,17 +80,17 @@ internal sealed record NodeSettings
 
     public IReadOnlyList<Tag> Tags { get; init; } = [];
 
-    /// <summary>The time limit for leaving the network; null = the default.</summary>
+    /// <summary>The time limit for leaving the network, or null for the default.</summary>
     public TimeSpan? ShutdownTimeout { get; init; }
 
     public TimeSpan? ElectionTimeout { get; init; }
 
-    /// <summary>The maximum datagram size in bytes; null = the default.</summary>
+    /// <summary>The maximum datagram size in bytes, or null for the default.</summary>
     public int? MaxDatagramSize { get; init; }
 
     public CongestionControl? CongestionControl { get; init; }
 
-    /// <summary>Where the identity, groups and collections are persisted; null = in memory only.</summary>
+    /// <summary>The directory in which the identity, groups and collections are persisted, or null to keep them only in memory.</summary>
     public string? DataDirectory { get; init; }
 
     /// <summary>Reads and checks the section.</summary>

@@ -3,7 +3,10 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>Validates a directory path from the settings or the command line.</summary>
 internal static class PathText
 {
-    /// <exception cref="FormatException">The path is evidently a mistake, and data would be stored in an unintended place.</exception>
+    /// <exception cref="FormatException">
+    /// The path is empty, is quoted, starts with an unexpanded <c>~</c>, or contains a control character. Such a path would store data in
+    /// an unintended location.
+    /// </exception>
     public static string Read(string text) => text switch
     {
         _ when string.IsNullOrWhiteSpace(text) => throw new FormatException("The path is empty."),

@@ -6,7 +6,10 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>Binds <see cref="ReplicationOptions"/> to a configuration section, with the same keys for every data type.</summary>
 internal static class ReplicationSettings
 {
-    /// <summary>Overrides the options that the section sets, and rejects all other keys except <paramref name="ownKeys"/>.</summary>
+    /// <summary>
+    /// Returns a copy of <paramref name="options"/> with the section's values applied. Throws for unknown keys; <paramref name="ownKeys"/>
+    /// lists additional valid keys that the caller reads itself.
+    /// </summary>
     public static T Bind<T>(this SettingsSection section, T options, params string[] ownKeys)
         where T : ReplicationOptions
     {
@@ -33,7 +36,10 @@ internal static class ReplicationSettings
         _ => throw new FormatException("the value must be Voter or Learner"),
     };
 
-    /// <summary>Reads a setting or its former name. Neither overrides the other, because a wrong guess could start a group empty.</summary>
+    /// <summary>
+    /// Reads a Boolean setting under its current or former name. Throws if the two values conflict, because choosing the wrong value could
+    /// start a group without its data.
+    /// </summary>
     private static bool? RenamedSwitch(SettingsSection section, string name, string formerName)
     {
         var current = section.Value<bool?>(name, static text => SwitchText.Parse(text), null);

@@ -28,7 +28,7 @@ internal static class SafetyText
     private static int? CountOf(string text) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0 ? count : null;
 
-    // The message omits the text, which may be a node's secret pasted instead of its id.
+    // The error message does not quote the input, because the user may have pasted a node's secret key instead of its id.
     private static PeerId VoterOf(string text, int index) => PeerId.TryParse(text, provider: null, out var voter)
         ? voter
         : throw new FormatException(

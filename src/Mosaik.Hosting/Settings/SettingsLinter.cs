@@ -5,14 +5,16 @@ namespace Mosaik.Hosting.Settings;
 
 /// <summary>Finds settings that are valid but almost certainly mistakes.</summary>
 /// <remarks>
-/// The findings are only warnings, because a deployment may depend on the mistake: replicas that all have the same unexpanded key do work
-/// together. No finding quotes a value, which may be a secret.
+/// The findings are only warnings, because a deployment may work despite the mistake. For example, replicas that all use the literal text
+/// <c>${KEY}</c> as their network key can still connect. Findings never quote a value, because values may be secrets.
 /// </remarks>
 internal static partial class SettingsLinter
 {
     private const string Root = MosaikBuilder.RootSection;
 
-    /// <summary>Returns each suspicious configuration key, with a clause that describes the problem and the fix.</summary>
+    /// <summary>
+    /// Returns each suspicious configuration key, with a description of the problem and the fix that follows the key in the log message.
+    /// </summary>
     public static IEnumerable<(string Key, string Problem)> Find(IConfiguration configuration) =>
         [.. configuration.GetChildren().SelectMany(entry => FindMisspelledKeys(configuration, entry)), .. FindSuspiciousValues(configuration.GetSection(Root))];
 

@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Settings;
 
 /// <summary>
-/// Reads a configuration section without the binder, so that errors name the full key, unknown keys are detected, and Native AOT needs no
-/// reflection.
+/// Reads a configuration section without <c>ConfigurationBinder</c>. This allows errors to name the full key, detects unknown keys, and
+/// avoids reflection for Native AOT.
 /// </summary>
 internal readonly struct SettingsSection(IConfiguration? configuration, string path)
 {
@@ -35,12 +35,12 @@ internal readonly struct SettingsSection(IConfiguration? configuration, string p
     public T Value<T>(string name, Func<string, T> parse, T defaultValue) => Text(name) is { } text ? Read(name, text, parse) : defaultValue;
 
     /// <summary>
-    /// Returns a parsed list. A single value, such as an environment variable, is split into items. Empty items are skipped, because that
-    /// is the only way to remove an item that another configuration source has set.
+    /// Returns a parsed list. A single value, such as an environment variable, is split into items. Empty items are skipped, because
+    /// overriding an item with an empty string is the only way to remove an item that another configuration source has set.
     /// </summary>
     /// <param name="name">The name of the setting.</param>
     /// <param name="parse">Parses an item.</param>
-    /// <param name="split">Splits a single value; null = at commas.</param>
+    /// <param name="split">Splits a single value into items, or null to split at commas.</param>
     public IReadOnlyList<T> List<T>(string name, Func<string, T> parse, Func<string, IEnumerable<string>>? split = null)
     {
         if (_section?.GetSection(name) is not { } found)

@@ -3,7 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Settings;
 
 /// <summary>
-/// Validates a relay token from the settings or the command line. A token is compared literally, not hashed, so it may look like a key.
+/// Validates a relay token from the settings or the command line. Tokens are compared literally, so the typo checks for hexadecimal keys do
+/// not apply.
 /// </summary>
 internal static class TokenText
 {

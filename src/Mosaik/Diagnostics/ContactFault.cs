@@ -2,15 +2,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Diagnostics;
 
-/// <summary>A condition that currently keeps a node from working with another one, usually a wrong setting.</summary>
-/// <param name="Kind">What is wrong.</param>
-/// <param name="Target">The address of the other node, or the configured peer as it was written.</param>
+/// <summary>A problem that currently prevents this node from communicating with a peer, usually a misconfiguration.</summary>
+/// <param name="Kind">The kind of problem.</param>
+/// <param name="Target">The peer's address, or the peer's entry in the configuration, verbatim.</param>
 internal sealed record ContactFault(ContactFaultKind Kind, string Target)
 {
-    /// <summary>The other node; null if it has not identified itself.</summary>
+    /// <summary>The peer's id, or null if the peer has not identified itself.</summary>
     public PeerId? Peer { get; init; }
 
-    /// <summary>What the resolver or the connection attempt reported, without a final period; may be empty.</summary>
+    /// <summary>The error text from the DNS lookup or connection attempt, without a trailing period. May be empty.</summary>
     public string Detail { get; init; } = "";
 
     /// <summary>The node's uptime when the fault first occurred.</summary>
@@ -30,7 +30,7 @@ internal sealed record ContactFault(ContactFaultKind Kind, string Target)
 
     private string InParentheses => Detail.Length > 0 ? $" ({Detail})" : "";
 
-    /// <summary>The cause and the fix as full sentences, from the point of view of the node that has the fault.</summary>
+    /// <summary>Describes the cause and the fix in full sentences. In the text, "this node" is the node that recorded the fault.</summary>
     public string Describe() => Kind switch
     {
         ContactFaultKind.DifferentKey => $"The node at {Target} has a different network key. Set the same Mosaik:Key on all nodes.",

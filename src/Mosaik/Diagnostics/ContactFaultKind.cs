@@ -1,6 +1,8 @@
 namespace Mosaik.Diagnostics;
 
-/// <summary>Why a node cannot work with another one. The numbers are sent to watchers (docs/protocol/figures.md).</summary>
+/// <summary>
+/// The reason why a node cannot communicate with a peer. The numeric values are part of the monitoring protocol (docs/protocol/figures.md).
+/// </summary>
 internal enum ContactFaultKind : byte
 {
     /// <summary>This node connected to a peer that has a different network key.</summary>
@@ -12,7 +14,10 @@ internal enum ContactFaultKind : byte
     /// <summary>This node has no network key, and connected to a peer that requires one.</summary>
     KeyRequired = 3,
 
-    /// <summary>A client with a different network key, or with none, connected to this node. It may be anyone who can reach the port.</summary>
+    /// <summary>
+    /// This node rejected an incoming connection with a wrong or missing network key. The client is unauthenticated, so it could be anyone
+    /// who can reach the port.
+    /// </summary>
     CallerRefused = 4,
 
     /// <summary>The host name of a configured peer does not resolve.</summary>
@@ -27,6 +32,6 @@ internal enum ContactFaultKind : byte
     /// <summary>A process that started later uses this node's identity. This node keeps working.</summary>
     IdentityCopied = 8,
 
-    /// <summary>A process that started earlier uses this node's identity. This node stays out of all groups.</summary>
+    /// <summary>A process that started earlier uses this node's identity. This node does not join any group.</summary>
     IdentityTaken = 9,
 }

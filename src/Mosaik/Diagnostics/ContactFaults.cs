@@ -1,14 +1,22 @@
 namespace Mosaik.Diagnostics;
 
-/// <summary>The current <see cref="ContactFault"/>s of a node, for health checks and watchers. Thread-safe.</summary>
-/// <remarks>A fault is removed when the same attempt succeeds, or when it has not recurred for <see cref="Lifetime"/>.</remarks>
+/// <summary>Tracks a node's current <see cref="ContactFault"/>s for health checks and monitoring. Thread-safe.</summary>
+/// <remarks>
+/// A fault is removed when a retry of the failed operation succeeds, or when the fault has not recurred for <see cref="Lifetime"/>.
+/// </remarks>
 /// <param name="uptime">The node's clock.</param>
 internal sealed class ContactFaults(Func<TimeSpan> uptime)
 {
-    /// <summary>Each kind has its own limit, so that unauthorized callers cannot displace the faults of configured peers.</summary>
+    /// <summary>
+    /// The maximum number of faults of each kind. Separate limits prevent faults caused by unauthorized clients from evicting the faults of
+    /// configured peers.
+    /// </summary>
     public const int MaxPerKind = 8;
 
-    /// <summary>Longer than the longest pause between two attempts to reach a configured peer.</summary>
+    /// <summary>
+    /// How long a fault is kept after its last occurrence. This exceeds the maximum retry interval for a configured peer, so a persistent
+    /// fault does not expire between attempts.
+    /// </summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(90);
 
     private readonly Lock _lock = new();
@@ -38,12 +46,12 @@ internal sealed class ContactFaults(Func<TimeSpan> uptime)
             if (earlier is not null)
                 _faults.Remove(earlier);
             else if (_faults.Count(known => known.Kind == fault.Kind) == MaxPerKind)
-                _faults.RemoveAt(_faults.FindIndex(known => known.Kind == fault.Kind)); // the list is ordered by the last occurrence
+                _faults.RemoveAt(_faults.FindIndex(known => known.Kind == fault.Kind)); // evict the least recent fault of this kind
             _faults.Add(fault with { FirstAt = earlier?.FirstAt ?? now, LastAt = now });
         }
     }
 
-    /// <summary>Removes the faults that a successful attempt has disproved.</summary>
+    /// <summary>Removes the faults that match <paramref name="isResolved"/>. Called after a successful attempt.</summary>
     public void Clear(Predicate<ContactFault> isResolved)
     {
         lock (_lock)

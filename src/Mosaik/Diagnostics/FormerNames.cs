@@ -6,7 +6,7 @@ namespace Mosaik.Diagnostics;
 /// </summary>
 internal static class FormerNames
 {
-    // A JSON field is qualified with its object, because the same name replaces different names in different objects.
+    // JSON fields are listed as "object.field", because a field's former name can depend on the object that contains it.
     private static readonly Dictionary<string, string> ByCurrentName = new(StringComparer.Ordinal)
     {
         ["mosaik.streams.messages.total"] = "mosaik.streams.datums.total",
@@ -35,9 +35,12 @@ internal static class FormerNames
         ["bench.messages"] = "datums",
     };
 
-    /// <summary>Returns the former name of a metric or of a qualified field, or null if it was never renamed.</summary>
+    /// <summary>Returns the former name of a metric or of a JSON field ("object.field"), or null if it was never renamed.</summary>
     public static string? Of(string name) => ByCurrentName.GetValueOrDefault(name);
 
-    /// <summary>Returns the names to write for a JSON field: both names of a qualified field, and otherwise the name itself.</summary>
+    /// <summary>
+    /// Returns the property names to write for a JSON field. A renamed field ("object.field") yields its current and former names. Any
+    /// other name is returned unchanged.
+    /// </summary>
     public static string[] Expand(string field) => Of(field) is { } former ? [field.Split('.')[1], former] : [field];
 }

@@ -4,7 +4,8 @@ using System.Diagnostics.Metrics;
 namespace Mosaik.Diagnostics;
 
 /// <summary>
-/// A counter that ignores exceptions from its listeners. Listeners run synchronously, so an exception would otherwise stop the node's loop.
+/// A counter that ignores exceptions from metric listeners. Listeners run synchronously, so an exception would otherwise stop the component
+/// that records the measurement.
 /// </summary>
 internal readonly struct GuardedCounter
 {
@@ -15,16 +16,17 @@ internal readonly struct GuardedCounter
 
     public bool Enabled => _instrument.Enabled || _alias is { Enabled: true };
 
-    /// <summary>Guards a counter.</summary>
+    /// <summary>Wraps a counter.</summary>
     /// <param name="counter">The counter.</param>
     public static implicit operator GuardedCounter(Counter<long> counter) => new(counter);
 
-    /// <summary>Guards a counter.</summary>
+    /// <summary>Wraps an up-down counter.</summary>
     /// <param name="counter">The counter.</param>
     public static implicit operator GuardedCounter(UpDownCounter<long> counter) => new(counter);
 
     /// <summary>
-    /// Publishes series with the value 0. A series that first appears with the value 1 shows no increase, so an alert would miss the event.
+    /// Publishes an initial value of 0 for each counter. Without a zero sample, a collector cannot detect the first increment, and an alert
+    /// would miss it.
     /// </summary>
     public static void Initialize(in TagList tags, params ReadOnlySpan<GuardedCounter> counters)
     {
@@ -32,7 +34,7 @@ internal readonly struct GuardedCounter
             counter.Add(0, tags);
     }
 
-    /// <summary>Publishes a series with the value 0 for each value of an additional label.</summary>
+    /// <summary>Publishes an initial value of 0 for each of the possible <paramref name="values"/> of <paramref name="label"/>.</summary>
     public void Initialize(in TagList tags, string label, params ReadOnlySpan<string> values)
     {
         foreach (var value in values)

@@ -13,7 +13,7 @@ internal readonly struct GuardedGauge
 
     public bool Enabled => _gauge.Enabled || _alias is { Enabled: true };
 
-    /// <summary>Guards a gauge.</summary>
+    /// <summary>Wraps a gauge.</summary>
     /// <param name="gauge">The gauge.</param>
     public static implicit operator GuardedGauge(Gauge<long> gauge) => new(gauge);
 

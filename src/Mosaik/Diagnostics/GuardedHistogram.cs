@@ -16,7 +16,7 @@ internal readonly struct GuardedHistogram
 
     private GuardedHistogram(Histogram<double> histogram) => _histogram = histogram;
 
-    /// <summary>Guards a histogram.</summary>
+    /// <summary>Wraps a histogram.</summary>
     /// <param name="histogram">The histogram.</param>
     public static implicit operator GuardedHistogram(Histogram<double> histogram) => new(histogram);
 

@@ -4,10 +4,12 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Diagnostics;
 
-/// <summary>Records measurements so that an application's listener cannot throw into a node's loop.</summary>
+/// <summary>
+/// Records measurements and catches exceptions from the application's metric listeners, so that a faulty listener cannot stop the node.
+/// </summary>
 internal static class GuardedInstrument
 {
-    /// <summary>Records a measurement. Callers need not check <c>Enabled</c>, because this method does so first.</summary>
+    /// <summary>Records a measurement if the instrument is enabled. Callers do not need to check <c>Enabled</c>.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Measure<T>(this Instrument<T> instrument, T value, in TagList tags)
         where T : struct
@@ -16,7 +18,9 @@ internal static class GuardedInstrument
             Publish(instrument, value, tags);
     }
 
-    /// <summary>Creates the instrument that has a metric's former name. Returns null if the metric was never renamed.</summary>
+    /// <summary>
+    /// Creates a second instrument that publishes a renamed metric under its former name. Returns null if the metric was never renamed.
+    /// </summary>
     public static Instrument<long>? CreateAlias(this Instrument<long> instrument) => FormerNames.Of(instrument.Name) switch
     {
         null => null,

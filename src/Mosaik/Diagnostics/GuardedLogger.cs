@@ -43,7 +43,7 @@ internal sealed class GuardedLogger(ILogger inner) : ILogger
         }
         catch (Exception)
         {
-            // The line is lost.
+            // The log message is dropped.
         }
     }
 

@@ -12,7 +12,7 @@ internal sealed class GuardedLoggerFactory(ILoggerFactory inner) : ILoggerFactor
 
     public void AddProvider(ILoggerProvider provider) => inner.AddProvider(provider);
 
-    /// <summary>The factory belongs to the application.</summary>
+    /// <summary>Does nothing, because the application owns the wrapped factory.</summary>
     public void Dispose()
     {
     }

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Diagnostics;
 
-/// <summary>The instruments <c>mosaik.network.*</c> of one network. Labels are built once.</summary>
+/// <summary>The <c>mosaik.network.*</c> metrics of one network. The labels are cached.</summary>
 internal sealed class NetworkMetrics
 {
     private readonly GuardedCounter _opened;

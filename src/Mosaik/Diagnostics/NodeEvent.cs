@@ -2,12 +2,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Diagnostics;
 
-/// <summary>A structured event that a node has observed. The watcher formats it as text.</summary>
+/// <summary>A structured event that a node has observed. Monitoring clients, such as <c>mosaik events</c>, format it as text.</summary>
 /// <param name="Kind">The kind of event, which determines the meaning of the other properties.</param>
 /// <param name="Peer">The node that the event is about.</param>
 internal sealed record NodeEvent(NodeEventKind Kind, PeerId? Peer = null)
 {
-    /// <summary>The <see cref="Number"/> of a group that has stopped because the heap was full.</summary>
+    /// <summary>The value of <see cref="Number"/> in a <see cref="NodeEventKind.GroupEnded"/> event if the process ran out of memory.</summary>
     public const int OutOfMemory = 256;
 
     /// <summary>The sequence number among the node's events, starting at 1.</summary>
@@ -28,6 +28,7 @@ internal sealed record NodeEvent(NodeEventKind Kind, PeerId? Peer = null)
     /// <summary>The name of <see cref="Subject"/>, or empty if it is unknown or secret.</summary>
     public string SubjectName { get; init; } = "";
 
+    /// <summary>A numeric detail, whose meaning is documented for each <see cref="NodeEventKind"/>.</summary>
     public long Number { get; init; }
 
     /// <summary>Additional detail, which never contains application data or a file path.</summary>

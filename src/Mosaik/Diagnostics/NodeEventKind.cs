@@ -9,16 +9,16 @@ internal enum NodeEventKind : byte
     /// <summary>The peer has started and was discovered.</summary>
     Joined = 1,
 
-    /// <summary>The peer left gracefully. <c>Number</c> is 1 if it had only just joined.</summary>
+    /// <summary>The peer left gracefully. <c>Number</c> is 1 if the peer left shortly after joining, as CLI commands do.</summary>
     Left = 2,
 
     /// <summary>The peer's entry expired and was removed from the catalog.</summary>
     Forgotten = 3,
 
-    /// <summary>The peer stopped responding. <c>Number</c> is the reason.</summary>
+    /// <summary>The peer stopped responding. <c>Number</c> is the <c>OutageReason</c>.</summary>
     Silent = 4,
 
-    /// <summary>The peer responds again.</summary>
+    /// <summary>A previously unresponsive peer is responding again.</summary>
     Back = 5,
 
     /// <summary>The peer is reached through the relay in <c>Text</c>.</summary>
@@ -33,7 +33,10 @@ internal enum NodeEventKind : byte
     /// <summary>The group lost its quorum. <c>Text</c> has the voter counts.</summary>
     NoQuorum = 9,
 
-    /// <summary><c>Number</c> committed entries were rolled back, because they conflict with the log of the peer, which is the leader.</summary>
+    /// <summary>
+    /// Committed entries were rolled back because they conflict with the leader's log. <c>Peer</c> is the leader, and <c>Number</c> is the
+    /// number of entries.
+    /// </summary>
     TakenBack = 10,
 
     /// <summary>The peer is no longer a voter of the group.</summary>
@@ -59,6 +62,6 @@ internal enum NodeEventKind : byte
     /// <summary>Another process, at the address in <c>Text</c>, uses this node's identity.</summary>
     IdentityShared = 17,
 
-    /// <summary>The other process no longer uses this node's identity.</summary>
+    /// <summary>The conflict reported by <see cref="IdentityShared"/> has been resolved.</summary>
     IdentityFree = 18,
 }

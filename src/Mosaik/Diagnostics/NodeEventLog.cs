@@ -1,14 +1,17 @@
 namespace Mosaik.Diagnostics;
 
-/// <summary>A bounded log of a node's recent events, which watchers read. Thread-safe.</summary>
-/// <remarks>Redundant events are dropped, and routine events such as joins can never evict all problem events.</remarks>
+/// <summary>A bounded log of a node's recent events, read by monitoring clients. Thread-safe.</summary>
+/// <remarks>
+/// Redundant events are dropped. When the log is full and more than half of its events are routine, such as joins, routine events are
+/// evicted first. A burst of routine events therefore cannot evict all problem events.
+/// </remarks>
 internal sealed class NodeEventLog
 {
     public const int Capacity = 200;
 
     private const int MaxTransientDepartures = 32;
 
-    /// <summary>A peer that leaves within this time of joining is transient, such as a CLI command.</summary>
+    /// <summary>A peer that leaves within this time after joining is considered transient. CLI commands are a typical example.</summary>
     private static readonly TimeSpan TransientTime = TimeSpan.FromSeconds(15);
 
     /// <summary>The minimum interval between events for the same ongoing problem.</summary>
@@ -23,14 +26,15 @@ internal sealed class NodeEventLog
 
     public static bool IsTransientDeparture(NodeEvent item) => item is { Kind: NodeEventKind.Left, Number: 1 };
 
-    /// <summary>Records an event. The caller must have set its time.</summary>
+    /// <summary>Records an event. The caller must set <see cref="NodeEvent.At"/>.</summary>
     public void Add(NodeEvent item)
     {
         lock (_lock)
         {
             if (item.Kind == NodeEventKind.Left && LastOf(item, IsPresence) is { Kind: NodeEventKind.Joined } joined && item.At - joined.At < TransientTime)
             {
-                // Drop the join but keep the departure. Otherwise a watcher that missed the leave notification would report a crash.
+                // For a transient peer, drop the join event but keep the leave event. Without the leave event, a monitoring client that
+                // missed the peer's leave notification would report a crash.
                 _events.Remove(joined);
                 if (_events.Count(IsTransientDeparture) >= MaxTransientDepartures)
                     _events.RemoveAt(_events.FindIndex(IsTransientDeparture));

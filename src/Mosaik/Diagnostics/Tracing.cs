@@ -3,11 +3,11 @@ using System.Diagnostics;
 namespace Mosaik.Diagnostics;
 
 /// <summary>
-/// Records spans on the activity source <c>Mosaik</c>. Without a listener, tracing costs one check. If a listener throws, only its span is
-/// lost.
+/// Records spans on the activity source <c>Mosaik</c>. Without a listener, the only overhead is the <see cref="IsOn"/> check. Exceptions
+/// from listeners are ignored, and the affected span is dropped.
 /// </summary>
 /// <remarks>
-/// The stream and group protocols carry no trace context. The members of a group exchange the context of their commands separately.
+/// Stream messages and Raft messages carry no trace context. Group members exchange the trace context of commands in separate messages.
 /// </remarks>
 internal static class Tracing
 {
@@ -18,7 +18,7 @@ internal static class Tracing
     public static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
 
     /// <summary>
-    /// Starts a child of the caller's span without changing <see cref="Activity.Current"/>. Returns null if no listener samples it.
+    /// Starts a child of the caller's span without changing <see cref="Activity.Current"/>. Returns null if the new span is not sampled.
     /// </summary>
     public static Activity? Begin(
         string name, ActivityKind kind, ActivityContext parent = default, IEnumerable<KeyValuePair<string, object?>>? tags = null, ActivityLink[]? links = null)
@@ -40,7 +40,7 @@ internal static class Tracing
         using var scope = CurrentSpanScope.Capture();
         try
         {
-            Activity.Current = null; // otherwise it would become the implicit parent
+            Activity.Current = null; // prevents the current span from becoming the implicit parent
             using var span = MosaikDiagnostics.ActivitySource.StartActivity(name, ActivityKind.Internal, parent, tags, startTime: from);
             span?.SetEndTime(to.UtcDateTime);
         }
@@ -107,8 +107,8 @@ internal static class Tracing
     }
 
     /// <summary>
-    /// Restores the caller's current span on disposal. It restores the execution context because a stopped span cannot be assigned to
-    /// <see cref="Activity.Current"/>, and a loop that a web request started has such a span.
+    /// Restores the caller's current span on disposal. That span may already be stopped, for example in a background loop that was started
+    /// by a web request. <see cref="Activity.Current"/> rejects stopped spans, so the whole execution context is restored instead.
     /// </summary>
     private readonly ref struct CurrentSpanScope(ExecutionContext? context, Activity? span)
     {

@@ -12,17 +12,14 @@ public sealed record GroupFigures
     public required GroupId Id { get; init; }
 
     /// <summary>
-    /// Gets the type name of the state machine, or of the collection with its type arguments, in the reporting node's
-    /// code.
+    /// Gets the state machine's type name, or the collection's type name with its type arguments, as declared on the reporting node.
     /// </summary>
     public string Machine { get; init; } = "";
 
     /// <summary>Gets this member's role in the group.</summary>
     public GroupRole Role { get; init; }
 
-    /// <summary>
-    /// Gets whether this member is the leader, or follows a leader and has verified its log against the leader's.
-    /// </summary>
+    /// <summary>Gets whether this member is either the leader, or a follower that has verified its log against the leader's log.</summary>
     public bool IsOnline { get; init; }
 
     /// <summary>Gets the current leader, or null if this member knows of none.</summary>
@@ -48,11 +45,14 @@ public sealed record GroupFigures
     public long? Items { get; init; }
 
     /// <summary>
-    /// Gets a human-readable explanation of why the group has too few voters to elect a leader, or null if it has
-    /// enough or the node does not report this.
+    /// Gets a human-readable explanation of why the group has too few voters to elect a leader. Null if the group has enough voters, or if
+    /// the node does not report an explanation.
     /// </summary>
     public string? MissingVoters { get; init; }
 
-    /// <summary>Null if the group has neither voters nor a data directory, or the node does not report them.</summary>
+    /// <summary>
+    /// The voter set and disk statistics. Null if the group has no voter set and is not persisted, or if the node does not report this
+    /// information.
+    /// </summary>
     internal PersistenceStatus? Persistence { get; init; }
 }

@@ -9,8 +9,8 @@ namespace Mosaik.Monitoring;
 /// Reads status reports from this node and its peers. Get it from <c>network.Monitor</c>. This class is thread-safe.
 /// </summary>
 /// <remarks>
-/// A node builds its report from counters that it maintains anyway, and answers only nodes of its own network. It does
-/// not answer if <see cref="NetworkOptions.SharesStatus"/> is false. Rust nodes and old versions do not answer either.
+/// A node builds its report from existing counters, and responds only to nodes in the same network. A node does not respond if
+/// <see cref="NetworkOptions.SharesStatus"/> is false, or if it runs Rust mosaik or an old version of this library.
 /// </remarks>
 public sealed class NetworkMonitor
 {
@@ -26,7 +26,7 @@ public sealed class NetworkMonitor
     /// <summary>Gets the current status report of this node.</summary>
     public NodeFigures Here => _source.Read();
 
-    /// <summary>Starts to monitor the whole network. The caller disposes the watcher.</summary>
+    /// <summary>Creates a watcher, which continuously monitors the whole network. The caller must dispose the watcher.</summary>
     internal Func<WatchSettings, Watcher> Watch { get; }
 
     /// <summary>The watcher that an application's dashboards and health checks share.</summary>

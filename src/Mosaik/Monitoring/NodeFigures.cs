@@ -42,6 +42,6 @@ public sealed record NodeFigures
     /// <summary>Gets the number of streams and groups that were omitted because of the report's size limit.</summary>
     public int Omitted { get; init; }
 
-    /// <summary>Null if details were not requested, or the node does not report them.</summary>
+    /// <summary>Additional details for health analysis. Null if details were not requested, or the node does not report them.</summary>
     internal NodeDetails? Details { get; init; }
 }

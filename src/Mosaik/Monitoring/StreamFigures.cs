@@ -10,7 +10,7 @@ public sealed record StreamFigures
     /// <summary>Gets the id of the stream.</summary>
     public required StreamId Id { get; init; }
 
-    /// <summary>Gets the name of the message type in the reporting node's code.</summary>
+    /// <summary>Gets the name of the message type, as declared on the reporting node.</summary>
     public string Datum { get; init; } = "";
 
     /// <summary>Gets whether this entry describes the stream's producer (true) or its consumers (false).</summary>

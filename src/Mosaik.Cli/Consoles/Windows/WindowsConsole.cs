@@ -7,8 +7,8 @@ namespace Mosaik.Cli.Consoles.Windows;
 
 /// <summary>The standard streams and signals of a process on Windows.</summary>
 /// <remarks>
-/// Console I/O uses UTF-16. This bypasses the code page, which may lack most characters, without changing it for other programs that share
-/// the console. Files and pipes use UTF-8.
+/// Console I/O uses UTF-16, which bypasses the console's code page. The code page may not support most characters, and changing it would
+/// affect other programs that share the console. Files and pipes use UTF-8.
 /// </remarks>
 internal sealed partial class WindowsConsole : SystemConsole
 {
@@ -73,7 +73,10 @@ internal sealed partial class WindowsConsole : SystemConsole
 
     public override bool HasNoReader(IOException error) => error.HResult is BrokenPipe or PipeIsClosing or PipeIsNotConnected;
 
-    /// <summary>Copies input until a line starts with Ctrl+Z. Windows treats Ctrl+Z as the end of input only for byte reads.</summary>
+    /// <summary>
+    /// Copies keyboard input until a line starts with Ctrl+Z. The check is explicit because Windows treats Ctrl+Z as the end of input only
+    /// when the console is read as bytes, not as UTF-16.
+    /// </summary>
     private static void CopyKeyboardInput(PipeWriter target)
     {
         try

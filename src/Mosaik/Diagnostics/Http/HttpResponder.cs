@@ -6,15 +6,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Diagnostics.Http;
 
 /// <summary>
-/// A minimal HTTP server for browsers and metrics collectors. It serves one request without a body per connection. It is meant for a few
-/// trusted clients, and has no TLS or authentication.
+/// A minimal HTTP server for browsers and metrics collectors. It serves one request per connection and does not support request bodies. It
+/// is meant for a few trusted clients, and has no TLS or authentication.
 /// </summary>
 /// <remarks>Disposal waits for all connection tasks. The number of connections and the size and duration of a request are limited.</remarks>
 internal sealed class HttpResponder : IAsyncDisposable
 {
     /// <summary>
-    /// The maximum number of connections. A new connection evicts one that is past its grace period, preferably one that has sent no
-    /// request.
+    /// The maximum number of connections. At the limit, a new connection evicts an existing connection that is older than
+    /// <see cref="GracePeriod"/>. Connections that have not sent a request are evicted first.
     /// </summary>
     public const int MaxConnections = 64;
 
@@ -34,7 +34,7 @@ internal sealed class HttpResponder : IAsyncDisposable
 
     /// <summary>Starts to listen.</summary>
     /// <param name="endPoint">The local address. Port 0 selects a free port.</param>
-    /// <param name="handler">Handles a <c>GET</c> or <c>HEAD</c> request. The connection closes when it returns.</param>
+    /// <param name="handler">Handles a <c>GET</c> or <c>HEAD</c> request. The connection is closed when the handler completes.</param>
     /// <param name="waitsForPort">Whether to retry in the background, instead of throwing, if the port is in use.</param>
     /// <exception cref="SocketException">The address cannot be bound.</exception>
     public HttpResponder(IPEndPoint endPoint, Func<HttpExchange, CancellationToken, Task> handler, bool waitsForPort = false)
@@ -48,14 +48,14 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
         catch (SocketException error) when (waitsForPort && error.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {
-            // The accept loop retries, and IsListening stays false until then.
+            // The accept loop keeps trying to bind the port, and sets IsListening when it succeeds.
         }
 
         LocalEndPoint = (IPEndPoint)_listener.LocalEndpoint;
         _loop = TaskScheduler.Default.StartForApplication(AcceptAsync);
     }
 
-    /// <summary>The address with the port that was chosen.</summary>
+    /// <summary>The local address, including the port that the operating system has assigned.</summary>
     public IPEndPoint LocalEndPoint { get; }
 
     /// <summary>False while the server is waiting for its port to become free.</summary>

@@ -9,7 +9,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Diagnostics.Prometheus;
 
 /// <summary>
-/// A Prometheus scrape endpoint, shared by all nodes in the process that configure its address. Every <c>GET</c> returns all their series.
+/// A Prometheus scrape endpoint, shared by all nodes in the process that are configured with the same address. Every <c>GET</c> request
+/// returns the metrics of all these nodes.
 /// </summary>
 /// <remarks>
 /// Gauges are recorded only when they change, so the endpoint must open before the node starts. A label distinguishes the networks.
@@ -22,8 +23,8 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     private static readonly Dictionary<IPEndPoint, MetricsEndpoint> Shared = [];
 
     private readonly ConcurrentDictionary<string, MetricFamily> _families = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, int> _networks = []; // node counts; guarded by the lock
-    private readonly Dictionary<(string Network, string Group), int> _groups = []; // member counts; guarded by the lock
+    private readonly Dictionary<string, int> _networks = []; // nodes per network; guarded by SharedLock
+    private readonly Dictionary<(string Network, string Group), int> _groups = []; // local members; guarded by SharedLock
     private readonly MeterListener _listener;
     private readonly HttpResponder _responder;
     private readonly bool _isOnLoopback;
@@ -39,8 +40,8 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
                     listener.EnableMeasurementEvents(instrument, _families.GetOrAdd(instrument.Name, static (_, i) => new MetricFamily(i), instrument));
             },
         };
-        _listener.SetMeasurementEventCallback<long>(static (_, value, labels, family) => ((MetricFamily)family!).Record(value, labels)); // set above
-        _listener.SetMeasurementEventCallback<double>(static (_, value, labels, family) => ((MetricFamily)family!).Record(value, labels)); // set above
+        _listener.SetMeasurementEventCallback<long>(static (_, value, labels, family) => ((MetricFamily)family!).Record(value, labels)); // never null
+        _listener.SetMeasurementEventCallback<double>(static (_, value, labels, family) => ((MetricFamily)family!).Record(value, labels)); // never null
         _isOnLoopback = IPAddress.IsLoopback(endPoint.Address);
         _responder = new HttpResponder(endPoint, HandleAsync, waitsForPort);
         _listener.Start();
@@ -74,8 +75,8 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     }
 
     /// <summary>
-    /// Records that a node has joined or left a group. Removes the series of a group without local members, because their frozen values
-    /// would look like a lagging member.
+    /// Records that a local node has joined or left a group. When the last local member leaves, the group's series are removed, because
+    /// values that no longer change would look like a lagging member.
     /// </summary>
     public static void OnMembership(string network, string group, bool isMember)
     {
@@ -120,8 +121,8 @@ internal sealed class MetricsEndpoint : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether a Host header is safe from DNS rebinding, by which a web page could read a loopback endpoint. Collectors in containers use
-    /// names such as <c>host.docker.internal</c>, which are allowed.
+    /// Whether a Host header is allowed. The check prevents DNS rebinding attacks, in which a web page reads a loopback endpoint. Names
+    /// such as <c>host.docker.internal</c> are allowed for collectors that run in containers.
     /// </summary>
     private static bool IsTrustedHost(string host)
     {

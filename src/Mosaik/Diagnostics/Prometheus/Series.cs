@@ -40,7 +40,7 @@ internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMem
             return false;
         for (var i = 0; i < labels.Length; i++)
         {
-            // Usually a reference comparison, because labels are created once per stream and group.
+            // This comparison is usually a cheap reference check, because streams and groups cache their labels.
             if (labels[i].Key != others[i].Key || !Equals(labels[i].Value, others[i].Value))
                 return false;
         }

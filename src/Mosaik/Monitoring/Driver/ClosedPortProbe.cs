@@ -4,20 +4,23 @@ using System.Net.Sockets;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>
-/// Distinguishes an exited process from an unreachable one by the ICMP "port unreachable" error of its host. Only a connected UDP socket
-/// receives that error, and the QUIC sockets are not connected.
+/// Detects whether a peer's process has exited, as opposed to being unreachable. After the process exits, its host responds to datagrams
+/// with ICMP "port unreachable". The probe uses its own socket, because only connected UDP sockets receive that error and the QUIC sockets
+/// are not connected.
 /// </summary>
 internal static class ClosedPortProbe
 {
     /// <summary>
-    /// Many probes are needed: Linux sends each host one such error per second, and connections to the exited process compete for it.
+    /// The maximum number of datagrams to send. Linux rate-limits ICMP errors to one per second for each destination host, and QUIC traffic
+    /// to the exited process uses up the same limit. Many attempts may therefore be needed.
     /// </summary>
     private const int MaxProbes = 40;
 
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Sends one-byte datagrams, which a node ignores, for a few seconds. Returns false if the port is open or the result is inconclusive.
+    /// Probes the port for a few seconds with one-byte datagrams, which a running node ignores. Returns true if the port is closed, and
+    /// false if it is open or the result is inconclusive.
     /// </summary>
     /// <param name="port">The node's last known address.</param>
     /// <param name="isStillNeeded">Whether the result is still needed.</param>
@@ -34,7 +37,7 @@ internal static class ClosedPortProbe
                 await socket.SendAsync(new byte[1], cancellationToken).ConfigureAwait(false);
                 await Task.Delay(ProbeInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
                 if (socket.Poll(0, SelectMode.SelectRead))
-                    await socket.ReceiveAsync(new byte[1], cancellationToken).ConfigureAwait(false); // throws the error on systems where the next send would not
+                    await socket.ReceiveAsync(new byte[1], cancellationToken).ConfigureAwait(false); // some systems report the error only here
             }
 #pragma warning restore RS0030
 
@@ -42,7 +45,7 @@ internal static class ClosedPortProbe
         }
         catch (SocketException e)
         {
-            return e.SocketErrorCode is SocketError.ConnectionRefused or SocketError.ConnectionReset; // the latter on Windows
+            return e.SocketErrorCode is SocketError.ConnectionRefused or SocketError.ConnectionReset; // Windows uses ConnectionReset
         }
         catch (OperationCanceledException)
         {

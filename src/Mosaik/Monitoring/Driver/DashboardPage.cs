@@ -5,7 +5,8 @@ using System.Text;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>
-/// The dashboard's HTML page and the helpers for serving it. Its security policy allows only its own script and requests to its own server.
+/// The dashboard's HTML page and helpers for serving it. The page's Content-Security-Policy allows only the embedded script and same-origin
+/// requests.
 /// </summary>
 internal sealed class DashboardPage
 {
@@ -13,12 +14,13 @@ internal sealed class DashboardPage
     public const int MaxOpen = 48;
 
     /// <param name="owner">
-    /// The assembly that embeds <c>page.html</c>. The core library does not, so that only applications with a dashboard include it.
+    /// The assembly that embeds <c>page.html</c>. The page is not embedded in the core library, so applications without a dashboard do not
+    /// ship it.
     /// </param>
     public DashboardPage(Assembly owner)
     {
         using var reader = new StreamReader(owner.GetManifestResourceStream("page.html")!); // the resource is embedded
-        var text = reader.ReadToEnd().ReplaceLineEndings("\n"); // as browsers do before they hash
+        var text = reader.ReadToEnd().ReplaceLineEndings("\n"); // browsers normalize line endings before computing CSP hashes
         Bytes = Encoding.UTF8.GetBytes(text);
         Policy = PolicyOf(ContentOf(text, "style"), $"connect-src 'self'; form-action 'none'; script-src {HashOf(ContentOf(text, "script"))}");
     }

@@ -5,13 +5,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>
-/// Caches the display names of peers, for this node's log and for watchers, which cannot query a node that has crashed. Thread-safe.
+/// Caches the display names of peers. The names appear in this node's log, and are passed to monitoring clients so that those clients can
+/// still name a crashed peer. Thread-safe.
 /// </summary>
 internal sealed class PeerNameCache(LocalNode node)
 {
     private const int Capacity = 4096;
 
-    /// <summary>After this time, a new connection may belong to a restarted process, so the name is requested again.</summary>
+    /// <summary>
+    /// The age after which a cached name is requested again when the peer connects, because the peer may have restarted with a different
+    /// name.
+    /// </summary>
     private static readonly TimeSpan RefreshAfter = TimeSpan.FromMinutes(10);
 
     private readonly Lock _lock = new();

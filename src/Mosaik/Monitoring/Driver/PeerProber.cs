@@ -8,8 +8,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>
-/// While a watcher requests it, probes whether this node can reach the peers that it works with. Connections also detect an outage, but
-/// take up to 30 s. Thread-safe.
+/// Probes whether this node can reach the peers with which it shares groups, streams or connections. Probing runs only while a monitoring
+/// client (watcher) requests it. Without probing, detecting an outage takes up to 30 s. Thread-safe.
 /// </summary>
 internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams streams, PeerNameCache peerNames)
 {
@@ -88,8 +88,8 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
     }
 
     /// <summary>
-    /// Selects group members first, then connected peers, then producers that a consumer is waiting for. An unresponsive peer stays
-    /// selected, although the outage closes its connection.
+    /// Selects the peers to probe. Group members have priority, followed by connected peers, and then by producers that a local consumer is
+    /// waiting for. A peer that becomes unresponsive remains selected even after its connection closes.
     /// </summary>
     private void SelectPeers()
     {
@@ -117,7 +117,8 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
     }
 
     /// <summary>
-    /// Returns false for a node without a name. It runs an earlier version with few status connection slots, which are left to watchers.
+    /// Caches the peer's name, and returns whether to keep the connection open. A report without a name comes from an older Mosaik version,
+    /// which accepts only a few status connections. The connection to such a peer is closed to leave capacity for watchers.
     /// </summary>
     private bool OnReport(NodeFigures report)
     {

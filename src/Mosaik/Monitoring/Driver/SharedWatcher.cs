@@ -4,8 +4,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>
-/// Shares one watcher among an application's dashboards and health checks. The watcher starts on first use and stops ten minutes after the
-/// last use, so that its history survives a page reload. Thread-safe.
+/// Shares one <see cref="Watcher"/> (a network monitor) among an application's dashboards and health checks. The watcher starts on first
+/// use and stops ten minutes after the last use, so that the collected history survives a page reload. Thread-safe.
 /// </summary>
 internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher> watch)
 {
@@ -43,11 +43,14 @@ internal sealed class SharedWatcher(LocalNode node, Func<WatchSettings, Watcher>
         }
         catch (OperationCanceledException)
         {
-            // The node stops.
+            // The node is stopping.
         }
     }
 
-    /// <summary>Returns null if the watcher has expired, in which case the next <see cref="Use"/> starts a new one.</summary>
+    /// <summary>
+    /// Returns the time until the watcher expires. If it has expired, returns null, and the next call to <see cref="Use"/> starts a new
+    /// watcher.
+    /// </summary>
     private TimeSpan? TimeLeft()
     {
         lock (_lock)

@@ -11,12 +11,14 @@ namespace Mosaik.Monitoring.Driver;
 /// <summary>Requests status reports from other nodes.</summary>
 internal sealed class StatusClient(LocalNode node)
 {
-    /// <summary>The longest that a link may be idle between requests. The remote node closes it after a minute.</summary>
+    /// <summary>
+    /// The maximum time for which a client keeps a link idle between requests. The remote node closes idle links after one minute.
+    /// </summary>
     public static readonly TimeSpan MaxIdleTime = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Connects; the caller disposes the link.</summary>
+    /// <summary>Opens a status link to a peer. The caller must dispose the link.</summary>
     public ValueTask<Link> OpenAsync(EndpointAddress peer, CancellationToken cancellationToken) => Deadline.RunAsync(
         node.Links.TimeProvider, RequestTimeout, "Connecting", peer.Id,
         token => node.OpenLinkAsync(WireProtocol.Status, peer, node.Termination, token), cancellationToken);
@@ -31,7 +33,7 @@ internal sealed class StatusClient(LocalNode node)
             : throw link.Receiver.AbortUndecodable(new DecodeError("invalid status report", 0));
     }
 
-    /// <summary>Waits between two requests, on the node's clock.</summary>
+    /// <summary>Waits for the interval between two requests, using the node's clock.</summary>
     public async ValueTask PauseAsync(TimeSpan interval, CancellationToken cancellationToken) =>
         await new Signal(node.Links.Scheduler, node.Links.TimeProvider).WaitAsync(interval, cancellationToken).ConfigureAwait(false);
 }

@@ -14,7 +14,7 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
     /// <summary>The minimum time between two responses on a connection.</summary>
     public static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long a basic report is reused, so that additional watchers cost little.</summary>
+    /// <summary>How long a report without details is cached, which limits the cost of serving many clients.</summary>
     private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(50);
 
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
@@ -28,10 +28,10 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
         var link = await inbound.AcceptLinkAsync(first, termination).ConfigureAwait(false);
         await using var closing = link.ConfigureAwait(false);
 
-        // The watcher may miss the gossiped leave notification and report a crash. Callbacks run in reverse order, so this runs before the
-        // link closes.
+        // On a graceful shutdown, notify the client directly. The client could otherwise miss the gossiped leave notification and report a
+        // crash. Cancellation callbacks run in reverse registration order, so this callback runs before the link is closed.
         await using var departure = termination.UnsafeRegister(_ => NotifyDeparture(link), null).ConfigureAwait(false);
-        link.Receiver.MaxPayload = 2 * UniqueId.Length; // one id, and a few bytes
+        link.Receiver.MaxPayload = 2 * UniqueId.Length; // a request is the network id plus a few bytes
         var request = await link.ReceiveAsync(first).ConfigureAwait(false);
         var pause = new Signal(context.Scheduler, context.TimeProvider);
         while (true)

@@ -8,7 +8,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>Polls one peer for status reports, and tracks whether it responds and why not.</summary>
+/// <summary>Polls one peer for status reports. Tracks whether the peer responds and, if it does not, the reason.</summary>
 /// <param name="node">The local node.</param>
 /// <param name="peer">The peer to poll.</param>
 /// <param name="timing">The intervals and the timeout.</param>
@@ -33,7 +33,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
     private TimeSpan? _rtt;
     private bool _isOutageRecorded;
 
-    /// <summary>The path and its round-trip time at the last response.</summary>
+    /// <summary>The network path to the peer and its round-trip time, as of the last response.</summary>
     public (TransportAddress? Path, TimeSpan? Rtt) LastPath
     {
         get
@@ -68,7 +68,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
     /// <summary>Records why the peer does not respond.</summary>
     public void RecordFailure(OutageReason reason) => Update(reach => reach.WithFailure(reason));
 
-    /// <summary>Retries an unresponsive peer immediately, after other evidence that it is running.</summary>
+    /// <summary>Retries an unresponsive peer immediately. Called when discovery shows that the peer is running.</summary>
     public void RetryNow() => _wake.Set();
 
     public void Dispose()

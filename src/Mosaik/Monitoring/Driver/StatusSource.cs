@@ -18,8 +18,10 @@ using Mosaik.Streams;
 
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>Builds this node's status report from state and counters that the node maintains anyway.</summary>
-/// <remarks><c>seeds</c> is the value of <see cref="NodeConfiguration.Seeds"/>.</remarks>
+/// <summary>Builds this node's status report from existing state and counters.</summary>
+/// <remarks>
+/// The <c>seeds</c> parameter is the number of configured seed sources, which is reported as <see cref="NodeConfiguration.Seeds"/>.
+/// </remarks>
 internal sealed class StatusSource(
     NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkJobs jobs, PeerNameCache peerNames, int seeds)
 {
@@ -55,11 +57,11 @@ internal sealed class StatusSource(
         Bonds = discovery.Driver.Local.Entry.Groups.ToDictionary(static id => id, BondsOf),
     };
 
-    /// <summary>Returns the current report with the details that a watcher needs.</summary>
+    /// <summary>Returns the current report with the additional details that are needed for health analysis.</summary>
     public NodeFigures ReadDetails(StatusRequest request)
     {
         var report = Read();
-        groups.Context.Budget.Changed?.Invoke(); // an idle node does not measure its heap and its disk
+        groups.Context.Budget.Changed?.Invoke(); // refresh the memory and disk usage, which an idle node does not measure
         var isReal = ReferenceEquals(_node.Links.TimeProvider, TimeProvider.System); // a simulated node has no process of its own
         return report with
         {
@@ -73,10 +75,10 @@ internal sealed class StatusSource(
                 Groups = [.. report.Groups.Take(StatusCodec.MaxListed).Select(DetailsOf)],
                 AbsentVoters =
                 [
-                    .. from figure in report.Groups
-                       from voter in groups.Find(figure.Id)?.Status.Current.Core.VoterRecords ?? []
+                    .. from status in report.Groups
+                       from voter in groups.Find(status.Id)?.Status.Current.Core.VoterRecords ?? []
                        where !voter.IsPresent
-                       select (figure.Id, voter),
+                       select (status.Id, voter),
                 ],
                 Probes = _prober.KeepProbing(request.ProbeFor),
                 Conflicts = [.. groups.Drivers.Where(static one => one.Status.Current.Core.Conflict is not null).OrderBy(static one => one.GroupId).Select(MemberReports.Of)],
@@ -87,7 +89,7 @@ internal sealed class StatusSource(
         };
     }
 
-    /// <summary>The configuration of this node, without that of its groups.</summary>
+    /// <summary>Returns the node-level configuration. The per-group configuration is not included.</summary>
     public NodeConfiguration ReadConfiguration() => new()
     {
         Zone = groups.Context.Zone ?? "",
@@ -100,7 +102,7 @@ internal sealed class StatusSource(
     public IReadOnlyList<NodeEvent> EventsAfter(ulong serial) =>
         [.. _node.Events.After(serial).Select(item => item.Peer is { } peer ? item with { PeerName = peerNames.NameOf(peer) } : item)];
 
-    /// <summary>The other nodes whose entries list a group.</summary>
+    /// <summary>Returns the other nodes that announce membership in a group.</summary>
     public IEnumerable<PeerId> MembersOf(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);
 
     private IReadOnlyList<PeerId> BondsOf(GroupId id) => [.. groups.Find(id)?.Bonds.Select(static bond => bond.PeerId) ?? []];
@@ -173,7 +175,10 @@ internal sealed class StatusSource(
         };
     }
 
-    /// <summary>Formats a type without its namespace. The format must not change, because names from different versions are compared.</summary>
+    /// <summary>
+    /// Formats a type name without its namespace. The format must not change, because the health analysis compares type names from nodes
+    /// that run different Mosaik versions.
+    /// </summary>
     private static string NameOf(Type? type)
     {
         if (type is null)

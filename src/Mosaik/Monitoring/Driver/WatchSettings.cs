@@ -6,13 +6,16 @@ internal sealed record WatchSettings
     /// <summary>The delay between a node's response and the next request.</summary>
     public TimeSpan Interval { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Whether the overview includes the local node, as it does in an application.</summary>
+    /// <summary>Whether the network overview includes the local node. True for dashboards and health checks inside an application.</summary>
     public bool IncludesSelf { get; init; }
 
     /// <summary>Whether the nodes should probe their peers, which costs each node one connection per peer.</summary>
     public bool Probes { get; init; } = true;
 
-    /// <summary>Names that the user has supplied, to label ids whose names no node reports.</summary>
+    /// <summary>
+    /// User-supplied names of streams, collections or tags. A name is shown instead of the matching id if no node reports a name for that
+    /// id.
+    /// </summary>
     public IReadOnlyList<string> Names { get; init; } = [];
 
     /// <summary>The maximum number of nodes to poll. Further nodes are shown with their discovery data only.</summary>

@@ -8,7 +8,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Monitoring.Driver;
 
-/// <summary>Monitors a network: polls the nodes in the catalog and periodically publishes a <see cref="Overview"/>. Thread-safe.</summary>
+/// <summary>
+/// Monitors a network: polls the nodes in the discovery catalog and periodically publishes an <see cref="Overview"/>. Thread-safe.
+/// </summary>
 internal sealed class Watcher : IAsyncDisposable
 {
     private static readonly TimeSpan MaxRefreshInterval = TimeSpan.FromMilliseconds(500), ReconnectInterval = TimeSpan.FromSeconds(5);
@@ -58,7 +60,10 @@ internal sealed class Watcher : IAsyncDisposable
         }
     }
 
-    /// <summary>How long nodes should keep probing their peers: somewhat beyond the next request.</summary>
+    /// <summary>
+    /// How long each polled node is asked to keep probing its peers. The duration exceeds the polling interval, so probing continues
+    /// between requests.
+    /// </summary>
     private TimeSpan ProbeFor => _settings.Probes ? (2 * _settings.Interval) + ReconnectInterval : TimeSpan.Zero;
 
     /// <summary>Waits for the next overview.</summary>
@@ -69,7 +74,9 @@ internal sealed class Watcher : IAsyncDisposable
         return Overview;
     }
 
-    /// <summary>Waits until the overview is settled, or until <paramref name="wait"/> has elapsed since the watcher started.</summary>
+    /// <summary>
+    /// Waits until the initial discovery and polling are complete, or until <paramref name="wait"/> has elapsed since the watcher started.
+    /// </summary>
     public async ValueTask<NetworkOverview> SettleAsync(TimeSpan wait, CancellationToken cancellationToken)
     {
         var overview = Overview;
@@ -100,11 +107,11 @@ internal sealed class Watcher : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // Disposed, or the node stops.
+            // The watcher was disposed, or the node is stopping.
         }
         catch (Exception error)
         {
-            stopReason = error; // fail the waiters, so that a stale overview is not mistaken for a current one
+            stopReason = error; // fail NextAsync, so that callers do not treat a stale overview as current
         }
 
         foreach (var polled in _polled.Values)
@@ -144,7 +151,7 @@ internal sealed class Watcher : IAsyncDisposable
     {
         if (_polled.TryGetValue(peer.Id, out var polled) && polled.Entry.StartedAt != peer.StartedAt)
         {
-            polled.Poller.Dispose(); // it may still be connecting to the previous process's address
+            polled.Poller.Dispose(); // the peer has restarted, and the old poller may still use the previous address
             _polled.Remove(peer.Id);
             polled = null;
         }
@@ -165,7 +172,10 @@ internal sealed class Watcher : IAsyncDisposable
         return polled.Poller;
     }
 
-    /// <summary>Probes for a closed port once per outage, at the last working address or else at all of the peer's addresses.</summary>
+    /// <summary>
+    /// Checks whether an unresponsive peer's port is closed, which means that its process has exited. Runs once per outage. Probes the last
+    /// working address, or all of the peer's addresses if no path is known.
+    /// </summary>
     private void ProbePort(PolledPeer polled)
     {
         if (_isPortClosed is null || polled.Poller.GetReachability().PendingSince is not { } since || _node.Now - since < PortProbeDelay || polled.ProbedOutage == since)

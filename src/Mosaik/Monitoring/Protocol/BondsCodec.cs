@@ -5,14 +5,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol;
 
 /// <summary>
-/// Encodes the bonds section of a status report (docs/protocol/figures.md#bonds). Each peer id is written once and referenced by index.
+/// Encodes the section of a status report that lists the node's bonds, which are its connections to other group members
+/// (docs/protocol/figures.md#bonds). Each peer id is written once and referenced by index.
 /// </summary>
 internal static class BondsCodec
 {
     private const byte Mark = 0xb0;
     private const int MaxPeers = 1024, MaxBonds = 16 * 1024;
 
-    /// <summary>Omits the section if there are too many peers or bonds for one response.</summary>
+    /// <summary>Writes the section, unless there are too many peers or bonds to fit in one response.</summary>
     public static void Write(ref PostcardWriter writer, NodeFigures report)
     {
         var lists = report.Groups.Take(StatusCodec.MaxListed).Select(g => report.Bonds.GetValueOrDefault(g.Id, [])).ToList();

@@ -6,12 +6,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol;
 
 /// <summary>
-/// Encodes the voters and disks section of a status report (docs/protocol/figures.md#voters-and-disks). Groups without such data are
-/// omitted.
+/// Encodes the section of a status report that contains each group's voter set and disk statistics
+/// (docs/protocol/figures.md#voters-and-disks). Groups with nothing to report are omitted.
 /// </summary>
 internal static class PersistenceCodec
 {
-    /// <summary>The longest reason for a missing leader that every release can read.</summary>
+    /// <summary>
+    /// The maximum length of the <see cref="GroupFigures.MissingVoters"/> text in this section. Older releases cannot read a longer text.
+    /// </summary>
     public const int MaxClause = 160;
 
     private const byte Mark = 0xb1;

@@ -14,7 +14,7 @@ namespace Mosaik.Monitoring.Protocol;
 /// <remarks>Names are displayed on terminals and web pages, so unsafe characters are replaced with question marks.</remarks>
 internal static class StatusCodec
 {
-    /// <summary>The maximum number of streams, and of groups, in one report.</summary>
+    /// <summary>The maximum length of the stream list and of the group list in one report.</summary>
     public const int MaxListed = 512;
 
     public const int MaxNameLength = 64;

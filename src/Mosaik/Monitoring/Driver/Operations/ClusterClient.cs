@@ -10,16 +10,19 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
-/// <summary>Sends an operator's requests to running nodes (docs/protocol/cluster.md). A refusal is returned as a clause, and null means success.</summary>
-/// <param name="node">The operator's node.</param>
-/// <param name="keyOf">Finds the secret key of a group; null if the operator does not have it.</param>
+/// <summary>
+/// Sends cluster repair and export requests to running nodes (docs/protocol/cluster.md). Methods that return a string return null on
+/// success, or the node's reason for rejecting the request.
+/// </summary>
+/// <param name="node">The local node.</param>
+/// <param name="keyOf">Returns the secret key of a member's group, or null if the operator has not supplied that key.</param>
 internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?> keyOf)
 {
     private const int MaxGroups = 65_536;
 
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>Asks a node about all of its groups with a quorum.</summary>
+    /// <summary>Requests a report for each quorum-based group on a node.</summary>
     public async Task<List<MemberReport>> SurveyAsync(EndpointAddress peer, CancellationToken cancellationToken)
     {
         List<MemberReport> reports = [];
@@ -35,11 +38,14 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         }
     }
 
-    /// <summary>Makes a survivor the only voter.</summary>
+    /// <summary>Asks a surviving member to become the only voter of its group.</summary>
     public Task<string?> RecoverAsync(MemberReport survivor, CancellationToken cancellationToken) =>
         SendAsync(survivor.Node, ClusterOperation.Recover, survivor, [], static _ => false, cancellationToken);
 
-    /// <summary>Discards all other sides of a conflict. One member that accepts is enough, because members pass the decision on.</summary>
+    /// <summary>
+    /// Resolves a split brain by keeping one history and discarding the others. The request is sent to every member that holds the kept
+    /// history. It succeeds if at least one member accepts, because that member propagates the decision.
+    /// </summary>
     public async Task<string?> KeepAsync(ConflictPlan conflict, ConflictSide kept, CancellationToken cancellationToken)
     {
         var refusal = "no member of that history is running";
@@ -52,7 +58,7 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         return refusal;
     }
 
-    /// <summary>Reads a member's copy of a collection. The content is null if the member has refused.</summary>
+    /// <summary>Reads a member's copy of a collection. <c>Content</c> is null if the member rejected the request.</summary>
     public async Task<(ClusterReply.Content? Content, List<ExportedItem> Items, string? Refusal)> ExportAsync(MemberReport member, CancellationToken cancellationToken)
     {
         var (content, items) = (default(ClusterReply.Content), new List<ExportedItem>());

@@ -15,7 +15,10 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Monitoring.Driver.Operations;
 
-/// <summary>Serves one request of an operator per connection (docs/protocol/cluster.md). Only a caller that could join a group may operate it.</summary>
+/// <summary>
+/// Serves cluster repair and export requests, one per connection (docs/protocol/cluster.md). To modify or export a group, the client needs
+/// the same group key as a joining member.
+/// </summary>
 internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHandler
 {
     /// <summary>The timeout for each message of a response.</summary>

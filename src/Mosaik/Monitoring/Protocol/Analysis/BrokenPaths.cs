@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-/// <summary>The pairs of running nodes that cannot reach each other: a probe fails in one direction, and none succeeds in the other.</summary>
+/// <summary>
+/// The pairs of running nodes that cannot reach each other. A path is broken if a probe fails in one direction and no probe succeeds in the
+/// opposite direction.
+/// </summary>
 internal sealed class BrokenPaths
 {
     private readonly HashSet<(PeerId, PeerId)> _broken;
@@ -27,8 +30,8 @@ internal sealed class BrokenPaths
     public bool Between(PeerId one, PeerId other) => _broken.Contains(PairOf(one, other));
 
     /// <summary>
-    /// Groups the affected nodes into the sides of a partition. Nodes that reach each other are on the same side. Returns an empty list if
-    /// that would put both ends of a broken path on one side.
+    /// Groups the affected nodes into the sides of a network partition. Nodes that can reach each other are on the same side. Returns an
+    /// empty list if the failures do not form a clean partition, because both ends of a broken path would be on the same side.
     /// </summary>
     public List<List<PeerId>> Sides()
     {
@@ -37,7 +40,8 @@ internal sealed class BrokenPaths
             .SelectMany(static path => new[] { (path.From, path.To), (path.To, path.From) }).ToLookup(static pair => pair.Item1, static pair => pair.Item2);
         var sides = new List<HashSet<PeerId>>();
 
-        // Nodes on one side may not have probed each other. Visiting them along the broken paths still groups them together.
+        // Two nodes on the same side may never have probed each other. To group them anyway, visit the nodes breadth-first along the broken
+        // paths, and add each node to the first side to which it has no broken path.
         var placed = new HashSet<PeerId>();
         foreach (var node in unreachable.Select(static entry => entry.Key).Order().SelectMany(first => placed.Contains(first) ? [] : BreadthFirst(first, unreachable)))
         {

@@ -6,12 +6,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 /// <summary>Formats events as text, with their causes.</summary>
-/// <param name="overview">Provides the names.</param>
-/// <param name="events">All events, because one event can explain another.</param>
+/// <param name="overview">Provides the names of nodes, groups and streams.</param>
+/// <param name="events">All recent events, which are searched for the cause of a leader change.</param>
 /// <param name="watcher">The local node.</param>
 internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<EventView> events, PeerId watcher)
 {
-    /// <summary>An election within this time of the previous leader's departure or failure is attributed to it.</summary>
+    /// <summary>
+    /// If the previous leader left or failed within this time of an election, that event is reported as the cause of the election.
+    /// </summary>
     private static readonly TimeSpan ElectionWindow = TimeSpan.FromSeconds(45);
 
     /// <summary>Returns the name of an event's group or stream.</summary>
@@ -20,7 +22,10 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
         ?? overview.Streams.FirstOrDefault(stream => (UniqueId)stream.Id == data.Subject)?.Name
         ?? (data.SubjectName.Length > 0 ? data.SubjectName : $"{data.Subject:S}");
 
-    /// <summary>Describes one event, or the same event for several groups or streams. The result has the number and time of the first.</summary>
+    /// <summary>
+    /// Formats one event, or combines similar events that affect different groups or streams. The result keeps the first event's sequence
+    /// number and time.
+    /// </summary>
     public EventView Format(IReadOnlyList<EventView> similar)
     {
         var item = similar[0];

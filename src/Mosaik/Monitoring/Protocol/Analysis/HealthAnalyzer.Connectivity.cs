@@ -9,16 +9,19 @@ internal sealed partial class HealthAnalyzer
 {
     private const string SeeDiscoveryLog = "The log of each node says why it finds no peer (events 2022, 2040, 2041).";
 
-    /// <summary>A client that retries for this long is probably a node. A CLI command with the wrong key gives up sooner.</summary>
+    /// <summary>
+    /// A rejected client that keeps retrying for this long is probably a misconfigured node. A CLI command with the wrong key exits sooner.
+    /// </summary>
     private static readonly TimeSpan PersistentClientTime = TimeSpan.FromSeconds(20);
 
-    /// <summary>Replicas that start together may precede their DNS records by a few seconds.</summary>
+    /// <summary>How long DNS failures are ignored, because the DNS records of new replicas can take a few seconds to appear.</summary>
     private static readonly TimeSpan DnsGracePeriod = TimeSpan.FromSeconds(8);
 
     private IEnumerable<PeerId> Running => _overview.Nodes.Where(static node => node.State != NodeState.Unresponsive).Select(static node => node.Id);
 
     /// <summary>
-    /// Anyone who can reach the port can be refused, so a refused client is a problem only if there is evidence that it should be a member.
+    /// Finds nodes with different network keys. A rejected incoming connection could come from anyone, so it is reported as a problem only
+    /// if there is evidence that the client is meant to be part of the network.
     /// </summary>
     private void FindKeyMismatches()
     {
@@ -50,7 +53,7 @@ internal sealed partial class HealthAnalyzer
         var hasNone = refusals.Exists(static fault => fault.Data.Kind == ContactFaultKind.PeerHasNoKey) && !refusals.Exists(static fault => fault.Data.Kind == ContactFaultKind.DifferentKey);
         var keyless = refusals.Where(static fault => fault.Data.Kind == ContactFaultKind.KeyRequired).Select(static fault => fault.Node).Distinct().ToList();
 
-        // A node that sees only itself cannot know which side has the wrong key.
+        // If only one node is visible, there is no way to determine which side has the wrong key.
         var isAlone = Running.ToList() is [var only] && reporters.Contains(only);
         var isMutual = listed.Exists(IsUp);
         var summary = keyless.Count > 0 ? $"{NamesOf(keyless)} {Phrases.Plural(keyless.Count, "has", "have")} no network key, but {others} {Phrases.Plural(count, "requires", "require")} one."
@@ -72,7 +75,9 @@ internal sealed partial class HealthAnalyzer
             ShortOfVoters(isAlone ? int.MaxValue : count));
     }
 
-    /// <summary>Nodes of earlier versions report no faults, so their events are used instead.</summary>
+    /// <summary>
+    /// Finds processes that use the same node identity. Older Mosaik versions do not report faults, so their events are used instead.
+    /// </summary>
     private void FindSharedIdentities()
     {
         var current = _overview.Faults.Where(static fault => fault.Data.IsIdentityFault)
@@ -137,7 +142,10 @@ internal sealed partial class HealthAnalyzer
             : ($"No catalog lists nodes of two clusters, so the configured peers are wrong or unreachable. {SeeDiscoveryLog}", fix);
     }
 
-    /// <summary>Finds nodes for which no configured peer resolves. If only some names fail, those replicas may simply not be running.</summary>
+    /// <summary>
+    /// Finds nodes that cannot resolve any of their configured peer names. Partial failures are ignored, because the unresolved names may
+    /// belong to replicas that are not running.
+    /// </summary>
     private void FindUnresolvedPeers()
     {
         var lost = _overview.Faults
@@ -160,7 +168,10 @@ internal sealed partial class HealthAnalyzer
             isAlone ? ShortOfVoters(int.MaxValue) : []);
     }
 
-    /// <summary>A name that does not resolve is the more specific cause, so it is described first.</summary>
+    /// <summary>
+    /// Returns the cause and fix for unreachable configured peers. DNS failures take precedence over timeouts, because they are more
+    /// specific.
+    /// </summary>
     private (string Cause, string Fix) DescribePeerFaults(List<FaultView> faults)
     {
         var unresolved = faults.FindAll(static fault => fault.Data.Kind == ContactFaultKind.NameNotResolved);
@@ -175,7 +186,8 @@ internal sealed partial class HealthAnalyzer
     }
 
     /// <summary>
-    /// Finds nodes that are rejected for clock skew or a different network name. They appear only in the events of other nodes.
+    /// Finds nodes that are rejected because of clock skew or a different network name. A rejected node is visible only through the events
+    /// of other nodes.
     /// </summary>
     private void FindRejectedNodes()
     {
@@ -194,10 +206,13 @@ internal sealed partial class HealthAnalyzer
 
     private static int CountOf(List<FaultView> faults) => faults.DistinctBy(static fault => fault.Data.Target, StringComparer.Ordinal).Count();
 
-    /// <summary>Whether the peer's name is known. That shows it was once a member, because a refused node cannot report its name.</summary>
+    /// <summary>
+    /// Whether the peer's display name is known. A rejected node cannot report its name, so a known name proves that the peer was
+    /// previously part of the network.
+    /// </summary>
     private bool IsNamed(FaultView fault) => fault.Data.Peer is { } peer && _overview.NameOf(peer) != peer.ToString("S", null);
 
-    /// <summary>Lists the peers of the faults, by name or else by address.</summary>
+    /// <summary>Formats a list of the peers that the faults refer to. A peer without a known name is shown by its address.</summary>
     private string LabelsOf(List<FaultView> faults) => Phrases.List(faults.GroupBy(static fault => fault.Data.Target, StringComparer.Ordinal)
         .Select(similar => similar.FirstOrDefault(IsNamed)?.Data.Peer is { } peer ? _overview.NameOf(peer) : similar.Key));
 }

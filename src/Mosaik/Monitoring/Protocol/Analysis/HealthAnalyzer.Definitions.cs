@@ -4,19 +4,22 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for nodes that define a group differently, and for badly placed voters.
+// Rules for nodes that disagree on a group's definition (its types and options), and for voters that lack disks or share a zone.
 internal sealed partial class HealthAnalyzer
 {
     private const string SafetyOptionHint = "If the code sets a Safety option for the group, correct that instead.";
 
-    /// <summary>With fewer zones, one of them holds a quorum however the voters are placed.</summary>
+    /// <summary>
+    /// The minimum number of zones needed to survive the loss of any zone. With fewer zones, no placement of the voters achieves that.
+    /// </summary>
     private const int ZonesForSpreading = 3;
 
     private static string DescribeSafety(int voters) => voters == 0 ? "no Replicas setting (Safety.Available)" : $"Replicas={voters}";
 
     /// <summary>
-    /// Finds names that have different definitions on different nodes. A node of this version suspends its conflicting group and reports that.
-    /// A node of an earlier version, or one that started at the same time as the others, runs a second group with the same name.
+    /// Finds groups that have the same name but different definitions on different nodes. Normally the conflicting node suspends its group
+    /// and reports the suspension. If the node runs an older Mosaik version, or started at the same time as the other nodes, it runs a
+    /// separate group with the same name instead.
     /// </summary>
     private void FindDefinitionConflicts()
     {
@@ -47,7 +50,10 @@ internal sealed partial class HealthAnalyzer
         return running.Concat(suspended);
     }
 
-    /// <summary>Compares the definitions of one name with the one that is most likely to hold the data.</summary>
+    /// <summary>
+    /// Finds the conflicts among definitions that share a name. Each definition is compared with the established definition, whose group is
+    /// the most likely to hold the data.
+    /// </summary>
     private static IEnumerable<Conflict> ConflictsOf(List<Definition> family)
     {
         var running = family.FindAll(static definition => definition.Group is not null);
@@ -60,7 +66,8 @@ internal sealed partial class HealthAnalyzer
                 : outlier.Voters != established.Voters ? Difference.Voters
                 : Difference.Unknown;
 
-            // Hosted groups with another Signature, and collections with another secret, are meant to be separate.
+            // Some differences are intentional: state machines with different Signature values, and collections with different secrets, are
+            // meant to form separate groups.
             var mayBeSeparate = difference == Difference.Unknown && (outlier.Store is null || outlier.Group?.GivenName.Length == 0 || established?.Group?.GivenName.Length == 0);
             if (outlier.Group is null || !(isDeliberate || mayBeSeparate))
                 yield return new Conflict(outlier, established, difference);
@@ -105,7 +112,9 @@ internal sealed partial class HealthAnalyzer
             [.. weakened]);
     }
 
-    /// <summary>Finds voters with different Replicas settings. The group keeps its size until they agree.</summary>
+    /// <summary>
+    /// Finds voters with different Replicas settings. The group keeps its current voter count until all voters have the same setting.
+    /// </summary>
     private void FindVoterCountMismatches()
     {
         var mismatches =
@@ -128,7 +137,10 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>A group without any disk is in memory on purpose. One with too few disks only appears to be durable.</summary>
+    /// <summary>
+    /// Finds groups in which the voters without a disk can form a quorum. Such a group appears durable but is not. Groups in which no voter
+    /// has a disk are skipped, because they are intentionally in-memory.
+    /// </summary>
     private void FindQuorumsWithoutDisks()
     {
         var mixed =
@@ -175,21 +187,24 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>One definition with which some nodes have opened a named group.</summary>
+    /// <summary>A definition of a named group, and the nodes that have opened the group with that definition.</summary>
     /// <param name="Name">The name, or the id of a collection that keeps its name secret.</param>
     /// <param name="Type">The type of the state machine, or the kind of collection with its types.</param>
-    /// <param name="Store">The id of a collection's name; null for other groups.</param>
+    /// <param name="Store">The id derived from the collection's name, or null if the group is not a collection.</param>
     /// <param name="Voters">The voter count; 0 for <c>Safety.Available</c>.</param>
     /// <param name="Nodes">The nodes that use this definition.</param>
     private sealed record Definition(string Name, string Type, StoreId? Store, int Voters, List<PeerId> Nodes)
     {
-        /// <summary>The group; null if it is suspended.</summary>
+        /// <summary>The running group, or null if the group is suspended.</summary>
         public GroupView? Group { get; init; }
 
-        /// <summary>Why it is suspended; null if it is not.</summary>
+        /// <summary>The reason for the suspension, or null if the group is running.</summary>
         public string? Reason { get; init; }
 
-        /// <summary>The key that competing definitions share. It includes the type of a hosted group, whose name is only a label.</summary>
+        /// <summary>
+        /// The grouping key: only definitions with the same key can conflict. For a state machine the key includes the type, because the
+        /// name is only a label that unrelated groups may share.
+        /// </summary>
         public (StoreId?, string, string) Family => Store is null ? (null, Name, Type) : (Store, "", "");
     }
 

@@ -6,12 +6,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for groups that cannot accept writes, or are at risk of that.
+// Rules for groups that cannot accept writes, or are close to losing their quorum.
 internal sealed partial class HealthAnalyzer
 {
     private const int MaxLeaderChanges = 5;
 
-    /// <summary>Longer than a normal bootstrap or election.</summary>
+    /// <summary>
+    /// How long a group may be without a leader before a problem is reported. This exceeds the duration of a normal bootstrap or election.
+    /// </summary>
     private static readonly TimeSpan MaxElectionTime = TimeSpan.FromSeconds(8);
 
     private static readonly TimeSpan MaxStallTime = TimeSpan.FromSeconds(15), LeaderWindow = TimeSpan.FromMinutes(10);
@@ -29,10 +31,15 @@ internal sealed partial class HealthAnalyzer
 
     private static bool LostQuorumToRestarts(GroupView group) => group.WithoutState > 0 && group.Voters.Count - group.WithoutState < group.Quorum;
 
-    /// <summary>Whether voters without disks have stopped gracefully and were removed, so that any new replica can vote.</summary>
+    /// <summary>
+    /// Whether the voter set has shrunk below the quorum size. This happens when voters without disks shut down gracefully and are removed.
+    /// Any new replica can then become a voter.
+    /// </summary>
     private static bool IsMinority(GroupView group) => group.Voters.Count < group.Quorum;
 
-    /// <summary>Whether restarting the missing voters may restore the quorum. A voter whose disk is unknown may have one.</summary>
+    /// <summary>
+    /// Whether restarting the missing voters may restore the quorum. A voter is assumed to have a disk unless it is known to have none.
+    /// </summary>
     private static bool MayRestart(GroupView group) => group.AbsentVoters.Count == 0
         ? group.IsStored
         : group.Voters.Count - group.AbsentVoters.Count(static voter => voter.HasDisk == false) >= group.Quorum;
@@ -52,7 +59,10 @@ internal sealed partial class HealthAnalyzer
     private string QuorumLossImpact(List<GroupView> stopped) =>
         Phrases.Join("Writes wait or fail.", ReadersOf(stopped).Any() ? $"Local reads still work on {NamesOf(ReadersOf(stopped))}." : "", DescribeAbsentDisks(stopped));
 
-    /// <summary>Restarting a voter helps only if it has a data directory: without one it returns as a new member.</summary>
+    /// <summary>
+    /// Returns the recommended fix for a lost quorum. Restarting a voter helps only if the voter has a data directory, because it otherwise
+    /// rejoins as a new member.
+    /// </summary>
     private string QuorumLossFix(List<GroupView> stopped, IReadOnlyList<PeerId> silent)
     {
         if (stopped.TrueForAll(IsMinority))
@@ -76,7 +86,7 @@ internal sealed partial class HealthAnalyzer
             + (isStored ? "A restarted voter needs its data directory." : $"A restarted voter has lost its state; in that case, {recoverySteps}");
     }
 
-    /// <summary>Finds members that have stopped because of a transient fault and retry automatically.</summary>
+    /// <summary>Finds members that were suspended by a transient fault and are automatically trying to rejoin.</summary>
     private void FindRejoiningGroups()
     {
         foreach (var node in _overview.Suspensions.Where(static one => one.Data.Cause is not (SuspensionCause.DefinitionConflict or SuspensionCause.HistoryConflict)).GroupBy(static one => one.Node))
@@ -147,12 +157,14 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>Returns the cause, and a fix unless the default fix of starting a replica applies.</summary>
+    /// <summary>
+    /// Returns the cause of the missing voters and a specific fix. The fix is null if the default advice, to start a replica, applies.
+    /// </summary>
     private (string Cause, string? Fix) ExplainMissingVoters(List<GroupView> groups)
     {
         var absent = groups.SelectMany(static group => group.Voters.Where(voter => !IsMember(group, voter))).Distinct().ToList();
 
-        // A replica without a data directory has a new identity after a restart, and only its name shows that it is back.
+        // Also match by name, because a replica without a data directory gets a new id when it restarts.
         var running = Running.Where(node => absent.Exists(voter => voter == node || _overview.NameOf(voter) == _overview.NameOf(node))).ToList();
         var outside = running.FindAll(node => groups.Exists(group => !IsMember(group, node)));
         var left = absent.FindAll(voter => !running.Exists(node => voter == node || _overview.NameOf(voter) == _overview.NameOf(node)));
@@ -173,7 +185,10 @@ internal sealed partial class HealthAnalyzer
             null);
     }
 
-    /// <summary>A new group waits until enough replicas have opened it, which is normal during a first start or a roll-out.</summary>
+    /// <summary>
+    /// Finds new groups that are waiting for enough replicas to bootstrap. This is normal during a first start or a rollout, so it is only
+    /// a notice.
+    /// </summary>
     private void FindPendingBootstraps()
     {
         foreach (var similar in UnexplainedGroups.Where(static group => group.AwaitsBootstrap is not null).GroupBy(static group => group.AwaitsBootstrap.GetValueOrDefault()).ToList())
@@ -261,7 +276,10 @@ internal sealed partial class HealthAnalyzer
 
     private GroupView? GroupOf(EventView item) => _overview.Groups.FirstOrDefault(group => (UniqueId)group.Id == item.Data.Subject);
 
-    /// <summary>Groups whose conflict divides the nodes in the same way have one cause, and are one problem.</summary>
+    /// <summary>
+    /// Finds groups with conflicting histories (split brain). Groups that are split across the same sets of nodes share a root cause, so
+    /// they are reported as one problem.
+    /// </summary>
     private void FindHistoryConflicts()
     {
         foreach (var similar in _overview.Conflicts.GroupBy(static member => member.Group).GroupBy(members => DescribeSides([.. members]), StringComparer.Ordinal))

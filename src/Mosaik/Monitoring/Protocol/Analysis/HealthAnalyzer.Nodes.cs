@@ -9,7 +9,10 @@ internal sealed partial class HealthAnalyzer
 {
     private const string CheckNetwork = "check firewalls, network policies and routes";
 
-    /// <summary>If all nodes stop responding, the watcher has probably lost its own connection.</summary>
+    /// <summary>
+    /// Reports a single problem and returns true if all nodes have stopped responding. In that case the watcher (the monitoring node) has
+    /// probably lost its own connection.
+    /// </summary>
     private bool FindIsolatedWatcher()
     {
         var nodes = _overview.Nodes;
@@ -64,8 +67,8 @@ internal sealed partial class HealthAnalyzer
     }
 
     /// <summary>
-    /// Returns the summary, the names of the disconnected parties, and whether this is a partition rather than one isolated node or some
-    /// broken paths.
+    /// Returns a summary and the names of the disconnected nodes or sides. <c>IsPartition</c> is false if only a single node is isolated or
+    /// only individual paths are broken.
     /// </summary>
     private (string Summary, string Parties, bool IsPartition) DescribePartition(List<List<PeerId>> sides)
     {
@@ -134,7 +137,10 @@ internal sealed partial class HealthAnalyzer
         });
     }
 
-    /// <summary>From outside, a paused process looks the same as a host that is down or unreachable, so the fix covers each case in turn.</summary>
+    /// <summary>
+    /// Returns the fix for unresponsive nodes. A paused process cannot be distinguished remotely from a failed or unreachable host, so the
+    /// text covers all of these cases.
+    /// </summary>
     private string FixForUnresponsive(IReadOnlyList<PeerId> unresponsive) =>
         $"Check the {Phrases.Plural(unresponsive.Count, "process", "processes")} of {NamesOf(unresponsive)}. Resume a process that is paused (SIGSTOP, debugger, frozen container), "
         + $"and restart one that hangs or has exited. If it runs normally, UDP does not reach it: {CheckNetwork}.";

@@ -7,7 +7,8 @@ internal sealed partial class HealthAnalyzer
 {
     private const double NearlyFull = 0.9;
 
-    // A restart of the workers and a burst of jobs are not problems.
+    // How long the oldest job must have waited before missing workers or a backlog count as a problem. The thresholds avoid false alarms
+    // for a worker restart or a short burst of jobs.
     private static readonly TimeSpan WorkerAbsence = TimeSpan.FromSeconds(10), BacklogAge = TimeSpan.FromMinutes(1);
 
     private static IEnumerable<Problem> ProblemsOf(string name, WorkQueueStatistics queue)
@@ -51,7 +52,7 @@ internal sealed partial class HealthAnalyzer
     {
         foreach (var group in _overview.Groups)
         {
-            // Without a leader, the missing quorum is the cause.
+            // Skip queues without a leader. Their root cause is the lost quorum, which another rule reports.
             if (group is { Leader: not null, Queue: { } queue })
                 _problems.AddRange(ProblemsOf(group.Name, queue).Select(problem => problem with { Subjects = Subjects([group], problem.Level) }));
         }

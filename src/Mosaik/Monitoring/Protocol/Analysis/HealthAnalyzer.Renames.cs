@@ -3,10 +3,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
-// Rules for streams and hubs that were split by renaming a class.
+// Rules that detect a renamed class. By default, streams and SignalR hubs are named after a class, so renaming the class splits the old and
+// new nodes across two streams.
 internal sealed partial class HealthAnalyzer
 {
-    /// <summary>Bounds the number of pairs.</summary>
+    /// <summary>The maximum number of streams to examine, which limits the cost of comparing every pair.</summary>
     private const int MaxRenameCandidates = 64;
 
     private static bool IsHub(StreamView stream) => stream.Name.StartsWith("broadcast/signalr/", StringComparison.Ordinal);
@@ -14,7 +15,10 @@ internal sealed partial class HealthAnalyzer
     private static bool IsNamedAfterClass(StreamView stream) => IsHub(stream) || (stream.Type.Length > 0 && !stream.Name.Contains('/', StringComparison.Ordinal)
         && (stream.Name.Contains("::", StringComparison.Ordinal) || stream.Name.StartsWith(stream.Type, StringComparison.Ordinal)));
 
-    /// <summary>Reports only a notice, because two unrelated streams can look like a rename.</summary>
+    /// <summary>
+    /// Finds two streams that appear to be the same stream before and after a rename. The finding is only a notice, because unrelated
+    /// streams can match the same pattern.
+    /// </summary>
     private void FindRenamedStreams()
     {
         var streams = _overview.Streams.Where(stream => IsNamedAfterClass(stream) && !IsExplained(stream.Id))

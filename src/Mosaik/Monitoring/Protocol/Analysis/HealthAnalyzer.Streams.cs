@@ -14,11 +14,14 @@ internal sealed partial class HealthAnalyzer
 
     private static readonly TimeSpan RecentWindow = TimeSpan.FromSeconds(3), MaxMissInterval = TimeSpan.FromMinutes(1);
 
-    /// <summary>The age up to which an event indicates an ongoing problem. Nodes repeat such events about once a minute.</summary>
+    /// <summary>
+    /// An event younger than this indicates an ongoing problem. Nodes repeat an event about once a minute while its problem persists.
+    /// </summary>
     private static readonly TimeSpan OngoingEventAge = TimeSpan.FromSeconds(150);
 
     /// <summary>
-    /// Also checks the read rate, because a consumer that was disconnected for lagging misses nothing until its buffers fill up again.
+    /// Finds consumers that miss messages because they are too slow. A consumer that was disconnected for lagging misses no further
+    /// messages until its buffers fill up again. A low read rate keeps the problem visible during that interval.
     /// </summary>
     private void FindSlowConsumers()
     {

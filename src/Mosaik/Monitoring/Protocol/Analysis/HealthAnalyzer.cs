@@ -4,8 +4,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 /// <summary>
-/// Finds the problems of a network, each with its cause, its impact and a fix (docs/observe.md#findings). The rules run from causes to
-/// symptoms, and each skips what an earlier one has explained: a crashed node is one problem, not also three groups that lack a voter.
+/// Finds the problems in a network, each with its cause, impact and fix (docs/observe.md#findings). Rules for root causes run before rules
+/// for symptoms, and each rule skips the nodes and groups that an earlier rule has explained. For example, a crashed node is reported once,
+/// without an additional problem for each group that has lost a voter.
 /// </summary>
 internal sealed partial class HealthAnalyzer
 {
@@ -69,7 +70,7 @@ internal sealed partial class HealthAnalyzer
 
     private static bool IsMember(GroupView group, PeerId node) => group.Members.Any(member => member.Node == node);
 
-    /// <summary>How many voters a group lacks for its full size, or to be bootstrapped.</summary>
+    /// <summary>Returns the number of additional voters that a group needs in order to bootstrap or to reach its full size.</summary>
     private static int MissingVoterCount(GroupView group) => group.AwaitsBootstrap is var (present, needed) ? needed - present
         : LacksQuorum(group) ? group.Voters.Count - group.Present
         : IsDegraded(group) ? group.Size - group.Present : 0;
@@ -96,13 +97,13 @@ internal sealed partial class HealthAnalyzer
 
     private string NamesOf(IEnumerable<PeerId> nodes) => Phrases.List(nodes.Select(_overview.NameOf));
 
-    /// <summary>The groups whose lack of voters could be caused by the absence of this many nodes.</summary>
+    /// <summary>Returns the groups whose missing voters could be explained by the absence of <paramref name="nodes"/> nodes.</summary>
     private List<GroupView> ShortOfVoters(int nodes) =>
         [.. UnexplainedGroups.Where(group => MissingVoterCount(group) is > 0 and var missing && missing <= nodes && !HasUnexplainedOutage(group))];
 
     private bool HasUnexplainedOutage(GroupView group) => group.Voters.Any(voter => IsUnresponsive(voter) && !_explainedNodes.Contains(voter));
 
-    /// <summary>Adds a problem together with its effect on the groups that lack voters because of it.</summary>
+    /// <summary>Adds a root cause, and extends its impact text with the consequences for the <paramref name="affected"/> groups.</summary>
     private void AddCause(Problem cause, List<GroupView> affected)
     {
         var (waiting, degraded) = (affected.FindAll(static group => group.AwaitsBootstrap is not null), affected.FindAll(IsDegraded));

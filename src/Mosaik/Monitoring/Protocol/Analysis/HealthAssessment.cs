@@ -5,7 +5,7 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 /// <summary>The severity of a problem or an event.</summary>
 internal enum Level
 {
-    /// <summary>No problem. A finding of this level is a notice.</summary>
+    /// <summary>No problem. Findings with this level are informational notices.</summary>
     Healthy,
 
     /// <summary>The network works, with less redundancy or capacity.</summary>
@@ -37,7 +37,7 @@ internal sealed record Problem(Level Level, string Summary, string Cause, string
 /// <param name="Problems">The problems, most severe first.</param>
 internal sealed record HealthAssessment(IReadOnlyList<Problem> Problems)
 {
-    /// <summary>Conditions that an operator should know about, but that do not lower the level.</summary>
+    /// <summary>Informational findings, which do not affect the health level.</summary>
     public IReadOnlyList<Problem> Notices { get; init; } = [];
 
     public Level Level => Problems is [var worst, ..] ? worst.Level : Level.Healthy;
@@ -51,7 +51,8 @@ internal sealed record HealthAssessment(IReadOnlyList<Problem> Problems)
         Problems.SelectMany(static problem => problem.Subjects).Where(one => one.Id == subject).Select(static one => one.Level).DefaultIfEmpty().Max();
 
     /// <summary>
-    /// Returns a copy in which ongoing problems keep their previous start times, because times that are computed from reported ages jitter.
+    /// Returns a copy in which ongoing problems keep their start times from the previous assessment. Start times are derived from durations
+    /// that nodes report, so they would otherwise vary slightly with every update.
     /// </summary>
     public HealthAssessment WithStartTimesFrom(HealthAssessment? before) => new(KeepSince(Problems, before?.Problems ?? [])) { Notices = KeepSince(Notices, before?.Notices ?? []) };
 

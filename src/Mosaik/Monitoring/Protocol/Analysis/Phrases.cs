@@ -11,7 +11,7 @@ internal static class Phrases
     /// <summary>Natural sort order: <c>web-2</c> before <c>web-10</c>.</summary>
     public static IComparer<string> NaturalOrder { get; } = Comparer<string>.Create(static (one, other) => Compare(one, other));
 
-    /// <summary>Formats <c>a, b and c</c>. A longer list shows two names and the number of the others.</summary>
+    /// <summary>Formats up to three names as <c>a, b and c</c>, and a longer list as <c>a, b and 5 more</c>.</summary>
     public static string List(IEnumerable<string> names) => names.Distinct(StringComparer.Ordinal).Order(NaturalOrder).ToList() switch
     {
         [] => "no node",
@@ -45,7 +45,9 @@ internal static class Phrases
     /// <summary>Joins the non-empty sentences with spaces.</summary>
     public static string Join(params string[] sentences) => string.Join(' ', sentences.Where(static sentence => sentence.Length > 0));
 
-    /// <summary>Capitalizes a clause and appends a period. The clause must not start with a name.</summary>
+    /// <summary>
+    /// Capitalizes a clause and appends a period. The clause must not start with a node or group name, whose case must be preserved.
+    /// </summary>
     public static string Sentence(string clause) => $"{char.ToUpperInvariant(clause[0])}{clause[1..]}.";
 
     /// <summary>Returns a clause that explains why nodes do not respond.</summary>
@@ -60,7 +62,7 @@ internal static class Phrases
     };
 
     /// <summary>Returns a clause that explains why a group has stopped on a node, and the fix.</summary>
-    /// <param name="number">The <c>Number</c> of the event.</param>
+    /// <param name="number">The failure code from <see cref="NodeEvent.Number"/>.</param>
     /// <param name="node">The node's name.</param>
     public static (string Reason, string Fix) GroupFailure(long number, string node) => number == NodeEvent.OutOfMemory
         ? ("the process ran out of memory", $"Raise the memory limit of {node} or reduce the application's own allocations, then restart it.")
@@ -75,7 +77,9 @@ internal static class Phrases
             _ => ("its disk has failed", $"Repair or replace the disk of {node}, then restart it."),
         };
 
-    /// <summary>Culture-independent, so that every process produces the same text.</summary>
+    /// <summary>
+    /// Compares two strings in natural order. The comparison is culture-independent, so every process sorts names identically.
+    /// </summary>
     private static int Compare(ReadOnlySpan<char> one, ReadOnlySpan<char> other)
     {
         var same = one.CommonPrefixLength(other);

@@ -6,7 +6,9 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>Encodes the voters that a node's groups are missing (docs/protocol/figures.md#missing-voters).</summary>
+/// <summary>
+/// Encodes the section of a status report that lists the absent voters of each group (docs/protocol/figures.md#missing-voters).
+/// </summary>
 internal static class AbsentVotersCodec
 {
     private const byte Mark = 0xb7;

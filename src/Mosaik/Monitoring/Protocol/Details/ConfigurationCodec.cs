@@ -5,10 +5,12 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>Encodes a node's configuration, which follows its details (docs/protocol/figures.md#configuration).</summary>
+/// <summary>
+/// Encodes the configuration section of a status report, which follows the details section (docs/protocol/figures.md#configuration).
+/// </summary>
 internal static class ConfigurationCodec
 {
-    /// <summary>The maximum number of faults, and of suspended groups.</summary>
+    /// <summary>The maximum length of the fault list and of the suspended group list.</summary>
     public const int MaxListed = 128;
 
     private const int MaxTarget = 300, MaxDetail = 160, MaxReason = 600;

@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>Encodes the groups of a node that have conflicting histories (docs/protocol/cluster.md#conflicts-in-the-status-report).</summary>
+/// <summary>
+/// Encodes the section of a status report that lists the groups with conflicting histories
+/// (docs/protocol/cluster.md#conflicts-in-the-status-report).
+/// </summary>
 internal static class ConflictsCodec
 {
     private const byte Mark = 0xb8;

@@ -3,7 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>The field encodings of a status report. Reads follow the rules of <see cref="PostcardFields"/>.</summary>
+/// <summary>
+/// Helpers that read and write the fields of a status report. Read errors are handled as described in <see cref="PostcardFields"/>.
+/// </summary>
 internal static class DetailFields
 {
     private const long MaxMicroseconds = 100L * 365 * 24 * 3600 * 1_000_000;
@@ -20,7 +22,9 @@ internal static class DetailFields
         return items.Take(maxCount);
     }
 
-    /// <summary>Reads the mark of an optional section, if that section starts here.</summary>
+    /// <summary>
+    /// Consumes the tag byte that starts an optional section. Returns false, without advancing, if the next byte is not that tag.
+    /// </summary>
     public static bool TryReadMark(this ref PostcardReader reader, byte mark) => reader.Unread.StartsWith(mark) && reader.TryReadByte(out _);
 
     /// <summary>Reads a number and clamps it, because a later release may send larger values.</summary>

@@ -4,7 +4,11 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>The reasons for a missing leader that their original field truncates (docs/protocol/figures.md#long-reasons).</summary>
+/// <summary>
+/// Encodes the full text of long <see cref="GroupFigures.MissingVoters"/> explanations (docs/protocol/figures.md#long-reasons).
+/// <see cref="PersistenceCodec"/> must truncate these texts for compatibility with older releases, so this section repeats them with a
+/// larger limit.
+/// </summary>
 internal static class LongReasonsCodec
 {
     private const byte Mark = 0xb9;

@@ -12,50 +12,54 @@ internal sealed record NodeConfiguration
     /// <summary>The number of configured seed sources: host names, addresses, mDNS and the DHT.</summary>
     public int Seeds { get; init; }
 
-    /// <summary>The node's current faults.</summary>
+    /// <summary>The problems that currently prevent the node from communicating with peers.</summary>
     public IReadOnlyList<ContactFault> Faults { get; init; } = [];
 
-    /// <summary>One item for each of <see cref="NodeFigures.Groups"/>, in the same order, or empty.</summary>
+    /// <summary>
+    /// The configuration of each group, in the same order as <see cref="NodeFigures.Groups"/>. Empty if omitted from the report.
+    /// </summary>
     public IReadOnlyList<GroupConfiguration> Groups { get; init; } = [];
 
     /// <summary>The groups that the node has opened but does not participate in. <see cref="NodeFigures.Groups"/> omits them.</summary>
     public IReadOnlyList<SuspendedGroup> Suspended { get; init; } = [];
 }
 
-/// <summary>The voter counts of a group on one member. Both are 0 for <c>Safety.Available</c>.</summary>
-/// <param name="ConfiguredVoters">The count that this member is configured with.</param>
-/// <param name="TargetVoters">The count that the group currently maintains.</param>
+/// <summary>One member's configuration of a group. Both voter counts are 0 for <c>Safety.Available</c>.</summary>
+/// <param name="ConfiguredVoters">The voter count in this member's configuration.</param>
+/// <param name="TargetVoters">The voter count that the group currently aims to maintain.</param>
 /// <param name="MayBootstrap">Whether this member may take part in bootstrapping the group.</param>
 internal sealed record GroupConfiguration(int ConfiguredVoters, int TargetVoters, bool MayBootstrap);
 
-/// <summary>A group that a node has opened but takes no part in.</summary>
+/// <summary>A group that a node has opened but does not currently participate in.</summary>
 /// <param name="Id">The id that is derived from the node's own definition of the group.</param>
-/// <param name="Cause">Why it is suspended.</param>
+/// <param name="Cause">The category of the suspension.</param>
 /// <param name="Reason">The node's explanation, without a final period.</param>
 internal sealed record SuspendedGroup(GroupId Id, SuspensionCause Cause, string Reason)
 {
-    /// <summary>Empty if the node knows only the id, or keeps the name secret.</summary>
+    /// <summary>The group's name, or empty if the name is unknown or secret.</summary>
     public string Name { get; init; } = "";
 
     /// <summary>The type of the state machine, or the kind of collection with its types.</summary>
     public string Type { get; init; } = "";
 
-    /// <summary>The id of a collection's name; null for other groups.</summary>
+    /// <summary>The id derived from the collection's name, or null if the group is not a collection.</summary>
     public StoreId? Store { get; init; }
 
     /// <summary>The voter count that the node is configured with; 0 for <c>Safety.Available</c>.</summary>
     public int ConfiguredVoters { get; init; }
 }
 
-/// <summary>Why a group is suspended. A later version may send other numbers.</summary>
+/// <summary>The reason why a group is suspended. Later Mosaik versions may send values that are not defined here.</summary>
 internal enum SuspensionCause : byte
 {
-    /// <summary>The name already exists with another definition.</summary>
+    /// <summary>A group with the same name but different types or options already exists.</summary>
     DefinitionConflict = 1,
 
     /// <summary>The member stopped because of a transient fault, and will join again.</summary>
     Rejoining = 2,
 
-    /// <summary>The member is fenced, because the group has an older history.</summary>
+    /// <summary>
+    /// The member is fenced (blocked from serving requests), because its log history conflicts with an older history on other members.
+    /// </summary>
     HistoryConflict = 3,
 }

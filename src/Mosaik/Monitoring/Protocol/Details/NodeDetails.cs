@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Details;
 
-/// <summary>The additional status that a node reports to watchers (docs/protocol/figures.md#details).</summary>
+/// <summary>The additional status that a node reports to monitoring clients on request (docs/protocol/figures.md#details).</summary>
 internal sealed record NodeDetails
 {
     /// <summary>The process's total CPU time divided by its processor count, or zero if unknown.</summary>
@@ -16,34 +16,34 @@ internal sealed record NodeDetails
     /// <summary>The process's working set in bytes, or 0 if unknown.</summary>
     public long Memory { get; init; }
 
-    /// <summary>The use of the node's quotas; null if the node does not report it.</summary>
+    /// <summary>The node's memory and disk quota usage, or null if it is not reported.</summary>
     public UsageReport? Quotas { get; init; }
 
-    /// <summary>The node's tags whose names it knows.</summary>
+    /// <summary>The node's tags and their names. Tags that are known only by id are omitted.</summary>
     public IReadOnlyList<(Tag Id, string Name)> Tags { get; init; } = [];
 
-    /// <summary>One item for each of <see cref="NodeFigures.Streams"/>, in the same order, or empty.</summary>
+    /// <summary>The details of each stream, in the same order as <see cref="NodeFigures.Streams"/>. Empty if omitted from the report.</summary>
     public IReadOnlyList<StreamDetails> Streams { get; init; } = [];
 
-    /// <summary>One item for each of <see cref="NodeFigures.Groups"/>, in the same order, or empty.</summary>
+    /// <summary>The details of each group, in the same order as <see cref="NodeFigures.Groups"/>. Empty if omitted from the report.</summary>
     public IReadOnlyList<GroupDetails> Groups { get; init; } = [];
 
     /// <summary>The node's groups that have conflicting histories.</summary>
     public IReadOnlyList<MemberReport> Conflicts { get; init; } = [];
 
-    /// <summary>The reachability of the peers that the node works with.</summary>
+    /// <summary>The results of the node's reachability probes to its peers.</summary>
     public IReadOnlyList<PeerProbeResult> Probes { get; init; } = [];
 
     /// <summary>The node's events after the requested sequence number, oldest first.</summary>
     public IReadOnlyList<NodeEvent> Events { get; init; } = [];
 
-    /// <summary>The voters that the node's groups are missing.</summary>
+    /// <summary>The absent voters of the node's groups.</summary>
     public IReadOnlyList<(GroupId Group, VoterRecord Voter)> AbsentVoters { get; init; } = [];
 
-    /// <summary>In a received report, the complete text of each <see cref="GroupFigures.MissingVoters"/> that was truncated.</summary>
+    /// <summary>The full text of each truncated <see cref="GroupFigures.MissingVoters"/> value. Set only in decoded reports.</summary>
     public IReadOnlyList<(GroupId Group, string Reason)> LongReasons { get; init; } = [];
 
-    /// <summary>Null if the node runs a version that does not report it.</summary>
+    /// <summary>The node's configuration, or null if the node's Mosaik version does not report it.</summary>
     public NodeConfiguration? Configuration { get; init; }
 
     /// <summary>The node's work queues, except those with a secret.</summary>
@@ -57,10 +57,10 @@ internal sealed record StreamDetails(string Name, IReadOnlyList<ConsumerDetails>
 
 /// <summary>A consumer as its producer sees it.</summary>
 /// <param name="Peer">The consumer's node.</param>
-/// <param name="Behind">The messages that are queued for the consumer.</param>
+/// <param name="Behind">The number of messages that are queued for the consumer.</param>
 /// <param name="Missed">The total messages that the consumer has missed, including in earlier subscriptions.</param>
-/// <param name="MissingFor">The time since the latest series of misses started.</param>
-/// <param name="MissedAgo">The time since the last miss.</param>
+/// <param name="MissingFor">The time since the consumer most recently began to miss messages.</param>
+/// <param name="MissedAgo">The time since the consumer last missed a message.</param>
 internal sealed record ConsumerDetails(PeerId Peer, long Behind, long Missed, TimeSpan MissingFor, TimeSpan MissedAgo);
 
 /// <summary>The details of one member of a group.</summary>
@@ -78,16 +78,19 @@ internal sealed record GroupDetails(
 /// <summary>The result of a node's attempts to reach a peer.</summary>
 /// <param name="Peer">The peer.</param>
 /// <param name="State">Whether and how the peer is reached.</param>
-/// <param name="Age">The time since the last response or, if the peer is not reached, since the first unanswered request.</param>
+/// <param name="Age">For a reachable peer, the time since its last response. Otherwise, the time since the first unanswered request.</param>
 internal sealed record PeerProbeResult(PeerId Peer, PeerProbeState State, TimeSpan Age)
 {
     /// <summary>The round-trip time of a reachable peer, or zero if unknown.</summary>
     public TimeSpan Rtt { get; init; }
 
-    /// <summary>Why the peer is unresponsive, if it is.</summary>
+    /// <summary>The reason for the outage. Valid only if the peer is unresponsive.</summary>
     public OutageReason Reason { get; init; }
 
-    /// <summary>The name of a peer that is not reached and so cannot report it, or empty if unknown.</summary>
+    /// <summary>
+    /// The peer's cached name, included because an unreachable peer cannot report its own name. Empty if the peer is reachable or its name
+    /// is unknown.
+    /// </summary>
     public string Name { get; init; } = "";
 }
 

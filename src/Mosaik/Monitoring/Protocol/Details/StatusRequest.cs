@@ -5,19 +5,19 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Details;
 
 /// <summary>
-/// A request for a status report (docs/protocol/figures.md#the-request). Earlier versions read only the network id and return the basic
-/// report.
+/// A request for a status report (docs/protocol/figures.md#the-request). Nodes that run an older Mosaik version read only the network id,
+/// and always return the basic report.
 /// </summary>
 /// <param name="Depth">The level of detail.</param>
 /// <param name="ProbeFor">How long the node should keep probing its peers.</param>
-/// <param name="EventsAfter">The sequence number of the last event that the client has.</param>
+/// <param name="EventsAfter">The sequence number of the last event that the client has received. Only later events are returned.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeFor = default, ulong EventsAfter = 0)
 {
     private const byte Mark = 0xd0;
     private const uint MaxProbeSeconds = 120;
 
-    /// <summary>Decodes the bytes after the network id. Anything unrecognized requests the basic report.</summary>
+    /// <summary>Decodes the bytes after the network id. Missing or unrecognized data is treated as a request for the basic report.</summary>
     public static StatusRequest Read(ReadOnlySpan<byte> rest)
     {
         var reader = new PostcardReader(rest);

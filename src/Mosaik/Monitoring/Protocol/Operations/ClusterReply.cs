@@ -9,7 +9,7 @@ using static Mosaik.Monitoring.Protocol.Details.DetailFields;
 
 namespace Mosaik.Monitoring.Protocol.Operations;
 
-/// <summary>One message of a node's answer to a <see cref="ClusterRequest"/> (docs/protocol/cluster.md#replies).</summary>
+/// <summary>One message in a node's response to a <see cref="ClusterRequest"/> (docs/protocol/cluster.md#replies).</summary>
 internal abstract record ClusterReply
 {
     public const int MaxItems = 4096;
@@ -64,7 +64,9 @@ internal abstract record ClusterReply
         return reader.Require(bytes.IsEmpty || history is not null) ? history : null;
     }
 
-    /// <summary>The last message of every answer, with the reason as a clause if the node has refused.</summary>
+    /// <summary>
+    /// The last message of every response. <c>Refusal</c> is the reason why the node rejected the request, or null on success.
+    /// </summary>
     internal sealed record End(string? Refusal) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
@@ -74,7 +76,7 @@ internal abstract record ClusterReply
         }
     }
 
-    /// <summary>One group of a survey.</summary>
+    /// <summary>The report for one group, sent in response to <see cref="ClusterOperation.Survey"/>.</summary>
     internal sealed record Member(MemberReport Report) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
@@ -100,8 +102,8 @@ internal abstract record ClusterReply
     }
 
     /// <summary>
-    /// The first message of an export: the collection's kind and types, its layout in Base64 if it has one, and an upper bound of the item
-    /// count.
+    /// The first message of an export. <c>Description</c> gives the collection's kind and types, <c>Layout</c> is the Base64-encoded schema
+    /// (empty if there is none), and <c>Count</c> is an upper bound for the number of items.
     /// </summary>
     internal sealed record Content(string Description, string Layout, int Count) : ClusterReply
     {
@@ -114,7 +116,7 @@ internal abstract record ClusterReply
         }
     }
 
-    /// <summary>The next items of an export.</summary>
+    /// <summary>A batch of exported items.</summary>
     internal sealed record Batch(IReadOnlyList<ExportedItem> Items) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)

@@ -4,13 +4,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Operations;
 
-/// <summary>An operator's request to one node (docs/protocol/cluster.md#requests).</summary>
+/// <summary>
+/// A request from the CLI to inspect, repair or export a group on one node (docs/protocol/cluster.md#requests). A history is a lineage of a
+/// group's log, which starts when the group is bootstrapped or recovered.
+/// </summary>
 /// <param name="Network">The target network.</param>
-/// <param name="Operation">What the node should do.</param>
-/// <param name="Group">The group; unused in a survey.</param>
-/// <param name="History">The history that the operator has seen on the node, so that a late or repeated request changes no other one.</param>
-/// <param name="Proof">The proof of the group's key, if that is a secret.</param>
-/// <param name="Rivals">The histories to discard.</param>
+/// <param name="Operation">The operation to perform.</param>
+/// <param name="Group">The target group. Not used by <see cref="ClusterOperation.Survey"/>.</param>
+/// <param name="History">
+/// The history id that the client expects the group to have. The node rejects the request if the id differs, so a delayed or repeated
+/// request cannot modify a newer history.
+/// </param>
+/// <param name="Proof">Proves that the client knows the group key. Checked only if the group has a secret key.</param>
+/// <param name="Rivals">For <see cref="ClusterOperation.Keep"/>, the ids of the conflicting histories to discard.</param>
 internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operation, GroupId Group, UniqueId History, UniqueId Proof, IReadOnlyList<UniqueId> Rivals)
 {
     public const int MaxBytes = 4096;
@@ -40,8 +46,15 @@ internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operat
 
 internal enum ClusterOperation : byte
 {
+    /// <summary>Returns a report for each quorum-based group on the node.</summary>
     Survey,
+
+    /// <summary>Makes the node the only voter of a group that has lost its quorum.</summary>
     Recover,
+
+    /// <summary>Resolves a split brain by keeping the node's history and discarding the conflicting histories.</summary>
     Keep,
+
+    /// <summary>Returns the node's local copy of a collection or work queue.</summary>
     Export,
 }

@@ -3,24 +3,28 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Operations;
 
-/// <summary>The conflicting histories of one group (docs/protocol/cluster.md#ordering-histories).</summary>
-/// <param name="Sides">At least two histories, the oldest first.</param>
+/// <summary>
+/// Describes a split brain, in which the members of one group hold different log histories (docs/protocol/cluster.md#ordering-histories).
+/// Members of a younger history are fenced, which means that they stop serving requests.
+/// </summary>
+/// <param name="Sides">The conflicting histories, oldest first. There are at least two.</param>
 internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
 {
-    /// <summary>Returns null unless a member reports a conflict that has not been decided.</summary>
+    /// <summary>Builds the plan from the members' reports. Returns null if no member reports an unresolved conflict.</summary>
     public static ConflictPlan? Of(IReadOnlyList<MemberReport> members)
     {
         var holders = MemberReport.WithData(members);
         if (!holders.Exists(static member => member.Rival is not null))
             return null;
 
-        // Two histories of an earlier release have no ids, and only the fence tells them apart.
+        // Histories created by older releases have no id. Two such histories can be distinguished only by whether their members are fenced.
         var sides = holders.GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.Has(MemberReportFlags.IsFenced)))
             .OrderBy(side => (side.Key.IsFenced, CountOlder(side.First().History), side.Key.HistoryId))
             .Select(static side => new ConflictSide(side.Key.HistoryId, [.. side])).ToList();
         foreach (var member in holders)
         {
-            // A member stays fenced even after the members of the conflicting history have left.
+            // A member still reports a conflict after all members of the other history have left. Add such a history as a side without
+            // members: first if it has fenced this member, and last otherwise.
             if (member.Rival is { } rival && !sides.Exists(side => side.Id == rival && !side.Members.Contains(member)) && !holders.Exists(other => other.Supersedes(rival)))
                 sides.Insert(member.Has(MemberReportFlags.IsFenced) ? 0 : sides.Count, new ConflictSide(rival, []));
         }
@@ -31,7 +35,7 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
             history is null ? 0 : holders.DistinctBy(static member => member.HistoryId).Count(member => member.History?.IsOlderThan(history) ?? true);
     }
 
-    /// <summary>The histories that a side has to supersede in order to be the only one.</summary>
+    /// <summary>Returns the ids of the histories that must be discarded so that only <paramref name="kept"/> remains.</summary>
     public UniqueId[] RivalsOf(ConflictSide kept) =>
     [
         .. Sides.Where(side => side != kept).Select(static side => side.Id)
@@ -41,5 +45,5 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
 
 /// <summary>One history in a conflict.</summary>
 /// <param name="Id">The id of the history.</param>
-/// <param name="Members">Its members that have answered, the most complete log first. There may be none.</param>
+/// <param name="Members">The responding members that hold this history, with the most up-to-date log first. May be empty.</param>
 internal sealed record ConflictSide(UniqueId Id, IReadOnlyList<MemberReport> Members);

@@ -10,27 +10,30 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
     /// <summary>The name of the group; empty if it is unknown or secret.</summary>
     public string Name { get; init; } = "";
 
-    /// <summary>The hashed name of a collection or work queue, from which its key is derived; zero for other groups.</summary>
+    /// <summary>The hashed name of a collection or work queue, from which the group key is derived. Zero for other groups.</summary>
     public StoreId Store { get; init; }
 
-    /// <summary>A fingerprint by which a client selects the group key, or null if the key is not secret.</summary>
+    /// <summary>A fingerprint of the group key, which lets a client select the matching key. Null if the group key is not secret.</summary>
     public UniqueId? KeyCheck { get; init; }
 
+    /// <summary>The lineage of the member's log, which starts at a bootstrap or recovery. Null if it has no id yet.</summary>
     public GroupHistory? History { get; init; }
 
-    /// <summary>The id of a conflicting history, or null.</summary>
+    /// <summary>The id of another history that conflicts with this member's history, or null if there is no conflict.</summary>
     public UniqueId? Rival { get; init; }
 
+    /// <summary>Identifies the member's state. It changes when the node restarts without that state.</summary>
     public Incarnation Incarnation { get; init; }
 
+    /// <summary>The term and index of the last log entry.</summary>
     public LogCursor Log { get; init; }
 
     public LogIndex Committed { get; init; }
 
-    /// <summary>How many more voters this member would have to reach for a quorum.</summary>
+    /// <summary>The number of additional voters that this member must reach to have a quorum.</summary>
     public int Shortfall { get; init; }
 
-    /// <summary>The voters whose nodes this member has no bond with.</summary>
+    /// <summary>The voters that this member is not connected to.</summary>
     public IReadOnlyList<GroupMember> Unreached { get; init; } = [];
 
     public UniqueId HistoryId => History?.Id ?? GroupHistory.Unnamed;
@@ -39,7 +42,10 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
 
     public static UniqueId CheckOf(GroupKey key) => key.Secret.Hashed().Derive("cluster");
 
-    /// <summary>The members that have data, without those whose history another member has replaced. The most complete log is first.</summary>
+    /// <summary>
+    /// Returns the members that have data, with the most up-to-date log first. A member is excluded if its history has been superseded by
+    /// another member's history.
+    /// </summary>
     public static List<MemberReport> WithData(IReadOnlyList<MemberReport> members) =>
     [
         .. members.Where(member => member.Has(MemberReportFlags.HasData) && !members.Any(other => other.Replaces(member) && !member.Replaces(other)))
@@ -60,16 +66,20 @@ internal enum MemberReportFlags
 {
     None = 0,
 
-    /// <summary>The member has a committed voter set, so its log belongs to a history.</summary>
+    /// <summary>The member holds data for the group: its log contains a committed voter set.</summary>
     HasData = 1,
     HasLeader = 2,
 
-    /// <summary>The member is a voter or a standby voter, and not a learner.</summary>
+    /// <summary>The member is a voter or is eligible to become a voter. Not set for learners.</summary>
     CanVote = 4,
     IsStored = 8,
+
+    /// <summary>The member has stopped serving requests, because its history conflicts with an older history.</summary>
     IsFenced = 16,
 
-    /// <summary>The member takes no part in the group, for example because it is fenced or its disk is full.</summary>
+    /// <summary>The member does not participate in the group, for example because it is fenced or its disk is full.</summary>
     IsSuspended = 32,
+
+    /// <summary>The group admits only nodes that present a ticket (a credential such as a JWT).</summary>
     NeedsTicket = 64,
 }

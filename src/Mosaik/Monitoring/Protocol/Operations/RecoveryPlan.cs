@@ -3,14 +3,20 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Operations;
 
-/// <summary>Decides whether one group can be recovered, and from which survivor (docs/protocol/cluster.md#choosing-a-survivor).</summary>
+/// <summary>
+/// Decides whether a group that may have lost its quorum can be recovered, and which surviving member should become the only voter
+/// (docs/protocol/cluster.md#choosing-a-survivor).
+/// </summary>
 /// <param name="Verdict">The decision.</param>
 /// <param name="Survivor">The member to promote; null unless the group can be recovered.</param>
-/// <param name="Ahead">A member that cannot be promoted although its log is more complete, or null.</param>
+/// <param name="Ahead">
+/// A member whose log is ahead of the survivor's log but that is not eligible for promotion, such as a learner. Null if there is no such
+/// member.
+/// </param>
 internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survivor = null, MemberReport? Ahead = null)
 {
-    /// <param name="members">The reports of all members of the group that have answered.</param>
-    /// <param name="running">The nodes that are known to run, whether or not they have opened the group.</param>
+    /// <param name="members">The reports from all responding members of the group.</param>
+    /// <param name="running">The nodes that are known to be running, whether or not they have opened the group.</param>
     public static RecoveryPlan Of(IReadOnlyList<MemberReport> members, params IReadOnlyCollection<PeerId> running)
     {
         var holders = MemberReport.WithData(members);
@@ -23,7 +29,8 @@ internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survi
         if (voters.Find(static member => !member.Has(MemberReportFlags.IsSuspended)) is not { } best)
             return new(RecoveryVerdict.NoSurvivor);
 
-        // Only the most complete log counts, because a shorter one may have an outdated voter set whose quorum elects nobody.
+        // Check the quorum only against the most up-to-date log. A shorter log may contain an outdated voter set, and a quorum of those
+        // voters could not elect a leader.
         if (best.Shortfall == 0)
             return new(RecoveryVerdict.HasQuorum);
         if (members.Count(member => best.Unreached.Contains(new GroupMember(member.Node, member.Incarnation))) >= best.Shortfall)
@@ -42,12 +49,12 @@ internal enum RecoveryVerdict
     /// <summary>A quorum of the voters is running, but they are not connected to each other.</summary>
     Disconnected,
 
-    /// <summary>The node of a missing voter is running, but has not opened its log, which may have later writes.</summary>
+    /// <summary>A missing voter's node is running but has not loaded the group's log. That log may contain newer writes.</summary>
     VoterIsIdle,
 
-    /// <summary>The members have several histories.</summary>
+    /// <summary>The members have conflicting log histories (split brain), which must be resolved first.</summary>
     Conflict,
 
-    /// <summary>No member that could be promoted has data.</summary>
+    /// <summary>None of the members that are eligible for promotion has any data.</summary>
     NoSurvivor,
 }

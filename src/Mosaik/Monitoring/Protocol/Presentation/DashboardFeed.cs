@@ -8,11 +8,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Presentation;
 
 /// <summary>
-/// Produces the messages for one open dashboard: the whole document, and then patches. Health changes are sent immediately. Statistics are
-/// rounded and sent every few seconds, so that the page is stable and the messages are small.
+/// Produces the messages for one open dashboard. The first message is a complete JSON document, and later messages are merge patches.
+/// Health changes are sent immediately. Statistics are rounded and sent every few seconds, which avoids flicker and keeps the messages
+/// small.
 /// </summary>
 /// <param name="history">The time series for the first message.</param>
-/// <param name="joinAddress">The address at which nodes can join the watcher, or null to hide it.</param>
+/// <param name="joinAddress">
+/// The local node's address, which the dashboard shows so that other nodes can connect. Null hides the address.
+/// </param>
 internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)> history, string? joinAddress = null)
 {
     private JsonTree? _sent;
@@ -99,7 +102,8 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
             static consumer => new JsonTree().Add("taken", Rounded(consumer.ReadRate)).Add("behind", Rounded(NullIfZero(consumer.Behind))).Add("missed", Rounded(NullIfZero(consumer.Missed)))));
 
     /// <summary>
-    /// Encodes the paths from one node: the round-trip time in ms if direct, that time in an array if relayed, or the reason for a failure.
+    /// Encodes the network paths from one node. A direct path is encoded as its round-trip time in milliseconds, a relayed path as an array
+    /// that contains the round-trip time, and a failed path as a string with the reason.
     /// </summary>
     private static JsonTree TreeOf(IEnumerable<PathView> paths, Dictionary<PeerId, string> keys)
     {

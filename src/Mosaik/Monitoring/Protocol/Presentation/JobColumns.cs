@@ -3,7 +3,7 @@ using Mosaik.Jobs;
 
 namespace Mosaik.Monitoring.Protocol.Presentation;
 
-/// <summary>The table of consumer groups in <c>mosaik jobs list</c> and on the jobs page.</summary>
+/// <summary>Defines the columns of the consumer group table, which is shown by <c>mosaik jobs list</c> and on the jobs web page.</summary>
 internal static class JobColumns
 {
     public static IReadOnlyList<string> Titles { get; } = ["Group", "Workers", "Waiting", "Delayed", "Running", "Dead", "In/s", "Done/s", "Failed/s", "Oldest"];

@@ -4,7 +4,9 @@ using System.Text.Json;
 
 namespace Mosaik.Monitoring.Protocol.Presentation;
 
-/// <summary>A JSON object that can compute a merge patch (RFC 7396) from an earlier version. Null values are omitted.</summary>
+/// <summary>
+/// A JSON object that can compute a merge patch (RFC 7396) relative to a previous version of the object. Null values are omitted.
+/// </summary>
 internal sealed class JsonTree
 {
     private readonly OrderedDictionary<string, object> _members = new(StringComparer.Ordinal); // each value is a JsonTree or raw JSON

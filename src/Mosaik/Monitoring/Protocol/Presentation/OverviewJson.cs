@@ -47,7 +47,10 @@ internal static class OverviewJson
         return Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length);
     }
 
-    /// <summary>Returns a group's JSON <c>name</c>: its type, prefixed with its name if the user has supplied that.</summary>
+    /// <summary>
+    /// Returns the value of a group's <c>name</c> field. The value is "name: type" if the user has supplied the group's name, and otherwise
+    /// only the type.
+    /// </summary>
     public static string NameOf(GroupView group, NetworkOverview overview) =>
         group.Store is { } store && overview.GivenNames.TryGetValue(store, out var name) ? $"{name}: {group.Type}" : group.Type;
 
@@ -59,10 +62,10 @@ internal static class OverviewJson
     public static string HealthOf(Level level) =>
         level switch { Level.Healthy => "healthy", Level.Degraded => "degraded", _ => "unhealthy" };
 
-    /// <summary>Returns the value of the legacy field <c>level</c>, which <see cref="HealthOf"/> supersedes.</summary>
+    /// <summary>Returns the value of the legacy field <c>level</c>, which is superseded by the field <c>health</c>.</summary>
     public static string NameOf(Level level) => level switch { Level.Healthy => "well", Level.Degraded => "impaired", _ => "broken" };
 
-    /// <summary>Returns the value of the legacy field <c>state</c>, which <c>reachability</c> supersedes.</summary>
+    /// <summary>Returns the value of the legacy field <c>state</c>, which is superseded by the field <c>reachability</c>.</summary>
     public static string NameOf(NodeState state) => state switch
     {
         NodeState.Up => "up",
@@ -72,7 +75,7 @@ internal static class OverviewJson
         _ => "unknown",
     };
 
-    /// <summary>Whether datagrams go directly or through a relay.</summary>
+    /// <summary>Returns "direct" or "relayed", or null if the path is unknown.</summary>
     public static string? NameOf(TransportAddress? path) => path switch
     {
         null => null,

@@ -3,13 +3,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>Collects what the nodes report about their configuration, and finds the nodes that do not know each other.</summary>
+/// <summary>
+/// Collects the configuration faults and suspended groups that nodes report, and detects sets of nodes that have not discovered each other.
+/// </summary>
 internal static class ConfigurationViewBuilder
 {
-    /// <summary>A node that started more recently may still be looking for its peers.</summary>
+    /// <summary>The time that a node is allowed for discovering its peers after startup, before it is reported as a separate cluster.</summary>
     private static readonly TimeSpan TimeToJoin = TimeSpan.FromSeconds(10);
 
-    /// <summary>The faults in the latest reports. Kinds that a later version has added are skipped.</summary>
+    /// <summary>Returns the faults in the latest reports. Unknown fault kinds from newer Mosaik versions are skipped.</summary>
     public static List<FaultView> Faults(IEnumerable<Sample> reports, NodeViewBuilder builder) =>
     [
         .. from report in reports
@@ -28,8 +30,8 @@ internal static class ConfigurationViewBuilder
     ];
 
     /// <summary>
-    /// Divides the nodes that answer into clusters: two nodes are in the same cluster if one lists the other, directly or through other
-    /// nodes. Returns the clusters, the largest first, or none if there is only one.
+    /// Groups the responsive nodes into connected components (clusters). Two nodes are connected if either node's peer catalog lists the
+    /// other node. Returns the clusters, largest first, or an empty list if all nodes form a single cluster.
     /// </summary>
     public static List<IReadOnlyList<PeerId>> Clusters(List<ObservedNode> nodes, IReadOnlyList<RemoteCatalog> catalogs, TimeSpan now)
     {

@@ -21,7 +21,7 @@ internal sealed class EventAggregator(PeerId self)
     public void Add(PeerId reporter, NodeEvent item, TimeSpan at)
     {
         if (!Enum.IsDefined(item.Kind))
-            return; // a kind from a later version
+            return; // an unknown event kind from a newer Mosaik version
         if (item.Kind is NodeEventKind.GroupEnded or NodeEventKind.IdentityShared or NodeEventKind.IdentityFree)
             item = item with { Peer = reporter };
         if (_entries.FindLast(entry => IsSame(entry, item, at)) is { } same)
@@ -42,7 +42,9 @@ internal sealed class EventAggregator(PeerId self)
     /// <summary>Returns the time of the last event of this kind about a peer.</summary>
     public TimeSpan? LastOf(NodeEventKind kind, PeerId peer) => _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer)?.At;
 
-    /// <summary>Returns the formatted events, newest first. Omits events about the local node unless the overview includes it.</summary>
+    /// <summary>
+    /// Returns the formatted events, newest first. Events about the local node are omitted unless the local node is part of the overview.
+    /// </summary>
     public List<EventView> Read(NetworkOverview overview, DateTimeOffset epoch)
     {
         var isShown = overview.Nodes.Any(node => node.Id == self);
@@ -83,7 +85,7 @@ internal sealed class EventAggregator(PeerId self)
             || (entry.At - at).Duration() > (item.Kind == NodeEventKind.Silent ? OutageMergeWindow : MergeWindow))
             return false;
 
-        // If the opposite event occurred in between, these are two separate events.
+        // Do not merge two reports if the opposite event occurred between them, such as a departure between two joins.
         var opposite = item.Kind switch
         {
             NodeEventKind.Silent => NodeEventKind.Back,

@@ -7,15 +7,16 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
-/// Aggregates the members' reports into one view per group. Peer entries supply the memberships of nodes that report no status.
+/// Aggregates the members' status reports into one view per group. For nodes that send no status reports, group membership is taken from
+/// discovery.
 /// </summary>
 internal sealed class GroupViewBuilder
 {
     private Dictionary<(GroupId, PeerId), (LogIndex Committed, DateTimeOffset Since)> _behind = [];
 
     /// <summary>
-    /// Returns how many entries a member is behind the leader, or null if unknown. Nodes are polled at different times, so the comparison
-    /// uses the leader's last report before the member's report.
+    /// Returns how many entries a member is behind the leader, or null if unknown. Nodes are polled at different times, so the member's
+    /// report is compared with the most recent leader report that is not newer. A newer leader report would overstate the lag.
     /// </summary>
     public static ulong? LagOf(NodeSamples member, NodeSamples leader, GroupId group)
     {
@@ -38,7 +39,9 @@ internal sealed class GroupViewBuilder
         return views.ConvertAll(view => view with { Name = distinct(view.Name, view.Id.ToString("S", null)) });
     }
 
-    /// <summary>Returns the mean write latency over the recent samples, or over all time if they contain no writes.</summary>
+    /// <summary>
+    /// Returns the mean write latency over the recent samples. If there were no recent writes, returns the mean over all writes.
+    /// </summary>
     private static TimeSpan? WriteTimeOf(GroupId id, List<Member> reporting)
     {
         var count = reporting.Sum(m => m.Node.Samples.RateOf(s => s.DetailsOf(id)?.TimedWrites) ?? 0);
@@ -49,8 +52,8 @@ internal sealed class GroupViewBuilder
     }
 
     /// <summary>
-    /// Lists the absent voters and whether each had a disk. The members' records take precedence, because a node may have returned without
-    /// its disk.
+    /// Lists the absent voters and whether each voter had a disk. The other members' records take precedence over the voter's own report,
+    /// because the voter may have restarted without its disk.
     /// </summary>
     private static List<(PeerId, bool?)> AbsentVotersOf(GroupId id, IReadOnlyList<PeerId> voters, List<Member> reporting, List<ObservedNode> nodes)
     {
@@ -66,15 +69,16 @@ internal sealed class GroupViewBuilder
     }
 
     /// <summary>
-    /// Counts the voters that a member can reach. The watcher detects failures sooner than the member, whose bonds outlive a voter by
-    /// seconds.
+    /// Counts the voters that a member can reach. The member's own count can be too high, because its connection to a failed voter stays
+    /// open for several seconds. The count is therefore capped by the reachability that monitoring has observed.
     /// </summary>
     private static int ReachableVoters(Member member, IReadOnlyList<PeerId> voters, BuildContext context) => Math.Min(
         voters.Count(voter => context.Alive.Contains(voter) && !context.Broken.Between(member.Node.Id, voter)),
         member.Details?.Present ?? int.MaxValue);
 
     /// <summary>
-    /// Earlier versions do not report whether they may bootstrap. If they may, their <c>MissingVoters</c> text starts with a voter count.
+    /// Whether a member is waiting for more replicas in order to bootstrap the group. Older Mosaik versions do not report whether
+    /// bootstrapping is allowed. For those versions, a <c>MissingVoters</c> text that starts with a digit indicates that it is allowed.
     /// </summary>
     private static bool AwaitsBootstrap(Member member) =>
         member is { Status: { Leader: null, LogEnd.Value: 0, Persistence: null or { Voters.Count: 0 } }, Details: { } details } && details.Present < details.Quorum
@@ -84,7 +88,7 @@ internal sealed class GroupViewBuilder
     {
         var reporting = nodes.Select(node => node.Current is { } sample && sample.Group(id) is { } report ? new Member(node, report, sample.DetailsOf(id), sample.At) : null)
             .OfType<Member>().ToList();
-        var lastSamples = nodes.Select(static node => node.Samples.Newest).OfType<Sample>().ToList(); // includes nodes that are down, for names and disks
+        var lastSamples = nodes.Select(static node => node.Samples.Newest).OfType<Sample>().ToList(); // includes unresponsive nodes
         var known = lastSamples.Select(sample => sample.Group(id)).OfType<GroupFigures>().ToList();
         var leader = reporting.Where(static m => m.Status.Leader == m.Node.Id).MaxBy(static m => m.Status.Committed);
         var furthest = reporting.MaxBy(static m => m.Status.Committed);

@@ -8,7 +8,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>The state of a network at one point in time, as a watcher sees it. All times use the watcher's clock.</summary>
+/// <summary>
+/// The state of a network at one point in time, as seen by the watcher (the node that monitors the network). All times use the watcher's
+/// clock.
+/// </summary>
 internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
 {
     /// <summary>The name of the watcher's node.</summary>
@@ -29,19 +32,24 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
     /// <summary>The events for display, in which simultaneous events for several groups or streams are combined.</summary>
     public IReadOnlyList<EventView> Digest { get; init; } = [];
 
-    /// <summary>The current faults of the nodes that answer, and of the watcher.</summary>
+    /// <summary>The connection faults that the responsive nodes and the watcher currently report.</summary>
     public IReadOnlyList<FaultView> Faults { get; init; } = [];
 
-    /// <summary>The groups that a node has opened but takes no part in.</summary>
+    /// <summary>The groups that are open on a node but suspended.</summary>
     public IReadOnlyList<SuspensionView> Suspensions { get; init; } = [];
 
     /// <summary>The members that report conflicting histories.</summary>
     public IReadOnlyList<MemberReport> Conflicts { get; init; } = [];
 
-    /// <summary>Sets of nodes that do not know each other, the largest first; empty if all nodes are one cluster, or if that is unknown.</summary>
+    /// <summary>
+    /// The separate clusters that have not discovered each other, largest first. Empty if all nodes form one cluster, or if the watcher
+    /// cannot determine the clusters.
+    /// </summary>
     public IReadOnlyList<IReadOnlyList<PeerId>> Clusters { get; init; } = [];
 
-    /// <summary>The joins and departures of transient nodes, which only live output shows.</summary>
+    /// <summary>
+    /// The join and leave events of short-lived nodes, such as CLI commands. Only <c>mosaik events --follow</c> shows these events.
+    /// </summary>
     public IReadOnlyList<EventView> TransientEvents { get; init; } = [];
 
     /// <summary>Returns the name of a current or former node, or its short id if the name is unknown.</summary>
@@ -52,7 +60,7 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
 
     public HealthAssessment Health { get; init; } = new([]);
 
-    /// <summary>The last time at which there was a problem, or null if none is known.</summary>
+    /// <summary>The time at which a problem was last observed, or null if no problem has been observed.</summary>
     public DateTimeOffset? HealthySince { get; init; }
 
     /// <summary>Whether nodes were found and the initial discovery and polling are complete.</summary>
@@ -61,7 +69,7 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
 
 internal enum NodeState
 {
-    /// <summary>The node is not polled, or its first request is in flight.</summary>
+    /// <summary>The node is not being polled, or the first request to it is still in flight.</summary>
     Unknown,
 
     /// <summary>The node sends status reports.</summary>
@@ -73,7 +81,7 @@ internal enum NodeState
     /// <summary>The node responds to other nodes, but not to the watcher.</summary>
     UnreachableFromWatcher,
 
-    /// <summary>The node responds to no node that has tried to reach it.</summary>
+    /// <summary>The node responds neither to the watcher nor to any other node that has probed it.</summary>
     Unresponsive,
 }
 
@@ -83,7 +91,7 @@ internal enum NodeState
 /// <param name="State">Whether the node responds.</param>
 internal sealed record NodeView(PeerId Id, string Name, NodeState State)
 {
-    /// <summary>A short key that is stable while the node is monitored.</summary>
+    /// <summary>A small integer that identifies the node for as long as it is monitored.</summary>
     public int Number { get; init; }
 
     /// <summary>When and why the node stopped responding to the watcher, or null if it responds.</summary>
@@ -124,9 +132,9 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
 }
 
 /// <summary>A fault that a node currently reports.</summary>
-/// <param name="Node">The node that reports it, which may be the watcher.</param>
+/// <param name="Node">The reporting node, which may be the watcher.</param>
 /// <param name="Data">The fault.</param>
-/// <param name="Since">When it first occurred.</param>
+/// <param name="Since">The time at which the fault first occurred.</param>
 internal sealed record FaultView(PeerId Node, ContactFault Data, DateTimeOffset Since);
 
 /// <summary>A group that is suspended on a node.</summary>
@@ -138,7 +146,7 @@ internal sealed record SuspensionView(PeerId Node, string Name, SuspendedGroup D
 /// <summary>The network path from one node to another.</summary>
 /// <param name="From">The node that probed the path.</param>
 /// <param name="To">The target node.</param>
-/// <param name="State">Never <see cref="PeerProbeState.Pending"/>.</param>
+/// <param name="State">The probe result. Never <see cref="PeerProbeState.Pending"/>.</param>
 internal sealed record PathView(PeerId From, PeerId To, PeerProbeState State)
 {
     public TimeSpan Rtt { get; init; }
@@ -165,7 +173,7 @@ internal sealed record StreamView(StreamId Id, string Name)
 
     public long Subscriptions { get; init; }
 
-    /// <summary>The message rate for a consumer that keeps up.</summary>
+    /// <summary>The rate at which a consumer receives messages if it is not lagging.</summary>
     public double? Rate { get; init; }
 
     /// <summary>The rate of sent messages, counted once per consumer.</summary>
@@ -184,9 +192,9 @@ internal sealed record StreamView(StreamId Id, string Name)
 /// <summary>A node that consumes a stream.</summary>
 /// <param name="Node">The node.</param>
 /// <param name="ReadRate">The messages read per second.</param>
-/// <param name="Behind">The messages that producers have queued for the node.</param>
+/// <param name="Behind">The number of messages that producers have queued for the node.</param>
 /// <param name="Missed">The total number of messages that the node has missed.</param>
-/// <param name="Misses">The start and end of the latest series of misses, or null if there were none.</param>
+/// <param name="Misses">The most recent period in which the node missed messages, or null if it has never missed a message.</param>
 internal sealed record ConsumerView(PeerId Node, double? ReadRate, long Behind = 0, long Missed = 0, (DateTimeOffset First, DateTimeOffset Last)? Misses = null);
 
 /// <summary>The state of a group or collection across all nodes.</summary>
@@ -194,13 +202,15 @@ internal sealed record ConsumerView(PeerId Node, double? ReadRate, long Behind =
 /// <param name="Name">A non-empty name that is unique among the groups.</param>
 internal sealed record GroupView(GroupId Id, string Name)
 {
-    /// <summary>The name that its members or the user have given it, which other groups may have too; empty if there is none.</summary>
+    /// <summary>
+    /// The name reported by the members or supplied by the user, or empty if unknown. Unlike <see cref="Name"/>, it may not be unique.
+    /// </summary>
     public string GivenName { get; init; } = "";
 
     /// <summary>The type of the state machine, or the kind of collection with its types. Empty if unknown.</summary>
     public string Type { get; init; } = "";
 
-    /// <summary>The id of a collection's name, or null for other groups.</summary>
+    /// <summary>The id derived from the collection's name, or null if the group is not a collection.</summary>
     public StoreId? Store { get; init; }
 
     /// <summary>The statistics of a work queue; null for any other group.</summary>
@@ -211,16 +221,22 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// <summary>The leader, or null if there is none or it is unresponsive.</summary>
     public PeerId? Leader { get; init; }
 
-    /// <summary>The time since which no responsive member has known a leader. Null if one does, or if the members do not report it.</summary>
+    /// <summary>
+    /// The time at which the group lost its leader. Null if any responsive member knows a leader, or if the members do not report this
+    /// time.
+    /// </summary>
     public DateTimeOffset? LeaderlessSince { get; init; }
 
     /// <summary>The voter set. Empty if the group needs no quorum or has not been bootstrapped.</summary>
     public IReadOnlyList<PeerId> Voters { get; init; } = [];
 
-    /// <summary>How many voters the group maintains, or needs to be bootstrapped. 0 if it needs no quorum.</summary>
+    /// <summary>
+    /// The target number of voters. Before the group is bootstrapped, this is the number of voters required for bootstrapping. Zero if the
+    /// group needs no quorum.
+    /// </summary>
     public int Size { get; init; }
 
-    /// <summary>If the group has never been bootstrapped and waits for more members, how many it has and needs; otherwise null.</summary>
+    /// <summary>The current and required member counts while the group is waiting to be bootstrapped; otherwise null.</summary>
     public (int Present, int Needed)? AwaitsBootstrap { get; init; }
 
     /// <summary>The largest number of voters that any one member can reach.</summary>
@@ -235,10 +251,10 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// <summary>A member's explanation of the missing quorum. Null if there is a quorum or no member reports this.</summary>
     public string? MissingVoters { get; init; }
 
-    /// <summary>The voters that no member reaches, and whether each has a disk; null if no member knows that.</summary>
+    /// <summary>The absent voters, and whether each voter has a disk. <c>HasDisk</c> is null if unknown.</summary>
     public IReadOnlyList<(PeerId Peer, bool? HasDisk)> AbsentVoters { get; init; } = [];
 
-    /// <summary>Whether all voters that have reported persist the group.</summary>
+    /// <summary>Whether every voter that has sent a status report stores the group on disk.</summary>
     public bool IsStored { get; init; }
 
     /// <summary>The highest commit index of any member.</summary>
@@ -255,7 +271,7 @@ internal sealed record GroupView(GroupId Id, string Name)
 
     public long? LogBytes { get; init; }
 
-    /// <summary>The bytes of the group that count against a member's memory quota.</summary>
+    /// <summary>The size of the group's state in bytes, as counted against a member's memory quota.</summary>
     public long? StateBytes { get; init; }
 }
 
@@ -267,13 +283,13 @@ internal sealed record MemberView(PeerId Node, string Role)
     /// <summary>The member's current report, or null.</summary>
     public GroupFigures? Status { get; init; }
 
-    /// <summary>The voter count that it is configured with; null if it does not report it.</summary>
+    /// <summary>The voter count in the member's configuration, or null if it is not reported.</summary>
     public int? ConfiguredVoters { get; init; }
 
     /// <summary>The number of committed entries by which the member trails the leader, or null if unknown.</summary>
     public ulong? Lag { get; init; }
 
-    /// <summary>The time since which the member has been behind without applying any entry.</summary>
+    /// <summary>For a member that lags behind the leader, the time at which it stopped making progress; otherwise null.</summary>
     public DateTimeOffset? StuckSince { get; init; }
 }
 

@@ -24,7 +24,7 @@ internal sealed class NodeSamples
     {
         if (report.Uptime < Newest?.Status.Uptime)
         {
-            Clear(); // the node restarted, so the events were requested from the wrong sequence number
+            Clear(); // the node has restarted, so its counters and event sequence numbers were reset
         }
         else if (report.Details?.Events is [.., var last])
         {

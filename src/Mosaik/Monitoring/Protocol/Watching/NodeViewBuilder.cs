@@ -4,13 +4,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Monitoring.Protocol.Watching;
 
-/// <summary>Builds the node and path views for one point in time, and provides shared helpers for the other view builders.</summary>
+/// <summary>
+/// Builds the node and path views of a network overview, and provides shared helpers for the other view builders. The watcher is the local
+/// node, which monitors the network.
+/// </summary>
 /// <param name="epoch">The wall-clock time at which the watcher's uptime was zero.</param>
 /// <param name="now">The watcher's uptime.</param>
 /// <param name="givenNames">The names that the user has supplied, by id.</param>
 internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadOnlyDictionary<UniqueId, string> givenNames)
 {
-    /// <summary>Nodes are polled at different times, so observations that are closer together than this cannot be ordered.</summary>
+    /// <summary>
+    /// The uncertainty of observation times. Nodes are polled at different times, so the order of two observations within this margin is
+    /// unknown.
+    /// </summary>
     private static readonly TimeSpan Margin = TimeSpan.FromSeconds(1);
 
     public DateTimeOffset Now => epoch + now;
@@ -49,7 +55,9 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         && (node.PeerObservation.Reachability?.RespondedAt is { } respondedAt ? at > respondedAt : ClockAt(at) > node.Entry.UpdatedAt);
 
     /// <summary>Completes the views of the nodes. Omits nodes that have left, and crashed nodes that a new process has replaced.</summary>
-    /// <param name="listed">The nodes, with their number and the state from <see cref="StateOf"/>.</param>
+    /// <param name="listed">
+    /// The discovered nodes, whose views so far contain only the node's id, its number and the state from <see cref="StateOf"/>.
+    /// </param>
     /// <param name="names">The known node names.</param>
     /// <param name="events">The events that the nodes have reported.</param>
     public List<ObservedNode> Nodes(List<ObservedNode> listed, IReadOnlyDictionary<PeerId, string> names, EventAggregator events)
@@ -86,8 +94,8 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     }
 
     /// <summary>
-    /// Returns the paths between the nodes. A failing path is omitted until the watcher has checked its target after the failure, because
-    /// the target may have crashed.
+    /// Returns the network paths between the nodes. A failed probe can mean either a broken path or a crashed target node. A failing path
+    /// is therefore omitted until the watcher's own polling shows whether the target is still running.
     /// </summary>
     public List<PathView> Paths(List<ObservedNode> nodes)
     {
@@ -105,7 +113,10 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         ];
     }
 
-    /// <summary>Returns the probe results of the responsive nodes, with each age converted to the watcher's uptime.</summary>
+    /// <summary>
+    /// Returns the probe results that the responsive nodes have reported. <c>At</c> is the time of each result, expressed as the watcher's
+    /// uptime.
+    /// </summary>
     private static IEnumerable<(PeerId From, PeerProbeResult Contact, TimeSpan At)> ReportedProbes(List<ObservedNode> nodes) =>
         from node in nodes
         let sample = node.Current
@@ -114,8 +125,9 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         select (node.Id, contact, sample.At - contact.Age);
 
     /// <summary>
-    /// Whether a node is a restart of a crashed node with a new identity: it started after the crashed node was last seen, and has the same
-    /// tags, groups, streams and name. If the old name is unknown, they must share at least one tag, group, stream or address.
+    /// Whether <paramref name="node"/> appears to be the crashed node <paramref name="dead"/>, restarted with a new identity. The new node
+    /// must have started after the crashed node was last seen, and must have the same tags, groups, streams and name. If the crashed node's
+    /// name is unknown, the two nodes must share at least one tag, group, stream or address.
     /// </summary>
     private bool Replaces(ObservedNode node, ObservedNode dead, IReadOnlyDictionary<PeerId, string> names)
     {
@@ -153,7 +165,8 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             };
         }
 
-        // If the outage started before the watcher did, use another node's event as its start, or else the last update of the peer entry.
+        // If the node was already down when monitoring started, estimate the start of the outage. Prefer the time at which another node
+        // reported the outage, and fall back to the last update of the node's peer entry.
         var since = ClockAt(reach.PendingSince ?? now);
         if (reach.RespondedAt is null && entry.UpdatedAt < since)
             since = events.LastOf(NodeEventKind.Silent, node.Id) is { } noticed && ClockAt(noticed) is var at && at > entry.UpdatedAt && at < since ? at : entry.UpdatedAt;

@@ -7,8 +7,8 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 internal sealed record PollReachability(TimeSpan Timeout)
 {
     /// <summary>
-    /// The timeout after an explicit failure. It is not zero, because a leaving node refuses connections before its leave notification
-    /// arrives.
+    /// The shorter timeout that applies after an explicit error, such as a refused connection. It is not zero, because a node that is
+    /// shutting down gracefully refuses connections shortly before its leave notification arrives.
     /// </summary>
     private static readonly TimeSpan FailureTimeout = TimeSpan.FromSeconds(1);
 
@@ -33,7 +33,7 @@ internal sealed record PollReachability(TimeSpan Timeout)
     /// <summary>Records a failed attempt. A mere timeout does not overwrite a more specific earlier reason.</summary>
     public PollReachability WithFailure(OutageReason reason) => reason == OutageReason.NoAnswer || PendingSince is null ? this : this with { Reason = reason };
 
-    /// <summary>Returns why the node is considered unresponsive, or null if it is not.</summary>
+    /// <summary>Returns the reason for the outage if a request has timed out by <paramref name="now"/>; otherwise null.</summary>
     public OutageReason? OutageAt(TimeSpan now) =>
         now - PendingSince >= (Reason != OutageReason.NoAnswer ? FailureTimeout : RespondedAt is null ? Timeout + FirstResponseGrace : Timeout) ? Reason : null;
 }

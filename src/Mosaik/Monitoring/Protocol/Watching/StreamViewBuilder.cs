@@ -4,7 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Watching;
 
 /// <summary>
-/// Aggregates producers and consumers into one view per stream. Peer entries supply the producers on nodes that report no status.
+/// Aggregates producers and consumers into one view per stream. For nodes that send no status reports, the producers are taken from
+/// discovery.
 /// </summary>
 internal static class StreamViewBuilder
 {
@@ -21,7 +22,7 @@ internal static class StreamViewBuilder
     private static StreamView ViewOf(StreamId id, List<ObservedNode> nodes, NodeViewBuilder builder)
     {
         var (producers, consumers) = (ParticipantsOf(id, nodes, isProducer: true), ParticipantsOf(id, nodes, isProducer: false));
-        var lastSamples = nodes.Select(static node => node.Samples.Newest).OfType<Sample>().ToList(); // includes nodes that are down, for names
+        var lastSamples = nodes.Select(static node => node.Samples.Newest).OfType<Sample>().ToList(); // includes unresponsive nodes
         var type = lastSamples.Select(s => (s.Stream(id, true) ?? s.Stream(id, false))?.Datum).FirstOrDefault(static datum => datum is not null) ?? "";
         var name = builder.NameOf(id, lastSamples.Select(s => (s.DetailsOf(id, true) ?? s.DetailsOf(id, false))?.Name));
         var lags = producers.SelectMany(party => party.Sample.DetailsOf(id, true)?.Consumers ?? [], static (party, lag) => (party.Sample.At, Lag: lag))

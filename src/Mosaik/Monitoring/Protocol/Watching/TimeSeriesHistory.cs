@@ -10,7 +10,10 @@ internal sealed class TimeSeriesHistory
     private Dictionary<string, Queue<double?>> _series = new(StringComparer.Ordinal);
     private TimeSpan? _lastAt;
 
-    /// <summary>Appends a point to each series if one is due. Drops the series of nodes, groups and streams that no longer exist.</summary>
+    /// <summary>
+    /// Appends a point to each series if the sampling interval has elapsed. Drops the series of nodes, groups and streams that no longer
+    /// exist.
+    /// </summary>
     public void Add(NetworkOverview overview, TimeSpan now)
     {
         if (now - _lastAt < Step || (_lastAt is null && !overview.IsSettled))
@@ -32,7 +35,10 @@ internal sealed class TimeSeriesHistory
     public IReadOnlyList<(string Key, double?[] Values)> Read() =>
         [.. _series.Where(static series => series.Value.Any(static value => value is not null)).Select(static series => (series.Key, series.Value.ToArray()))];
 
-    /// <summary>The dashboard's script continues these series, so it must use the same keys and values.</summary>
+    /// <summary>
+    /// Returns the current value of each series. The dashboard's JavaScript appends further points in the browser, so the script must use
+    /// the same keys and calculations.
+    /// </summary>
     private static (string Key, double? Value)[] ValuesOf(NetworkOverview overview) =>
     [
         ("up", overview.Nodes.Count(static node => node.State is NodeState.Up or NodeState.UpWithoutStatus)),

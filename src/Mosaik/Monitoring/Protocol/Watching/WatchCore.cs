@@ -13,7 +13,9 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// <param name="network">The network.</param>
 /// <param name="self">The local node.</param>
 /// <param name="selfName">The local node's name.</param>
-/// <param name="givenNames">Names that the user has supplied, to label ids whose names no node reports.</param>
+/// <param name="givenNames">
+/// User-supplied names of streams, collections or tags. A name is shown instead of the matching id if no node reports a name for that id.
+/// </param>
 internal sealed class WatchCore(NetworkId network, PeerId self, string selfName, IEnumerable<string> givenNames)
 {
     private const int MaxNames = 4096;
@@ -21,7 +23,7 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
     /// <summary>Discovery is considered complete after this time without a new node.</summary>
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(1);
 
-    /// <summary>A larger difference between the wall clock and the elapsed uptime means that the clock has jumped.</summary>
+    /// <summary>If the wall clock and the monotonic uptime diverge by more than this, the wall clock is assumed to have jumped.</summary>
     private static readonly TimeSpan MaxClockDrift = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<UniqueId, string> _givenNames = givenNames.DistinctBy(UniqueId.From).ToDictionary(UniqueId.From, SettingText.Visible);
@@ -60,7 +62,10 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
     /// <param name="observations">The nodes in the catalog, and the local node if it should be shown.</param>
     /// <param name="now">The local node's uptime.</param>
     /// <param name="clock">The wall-clock time.</param>
-    /// <param name="catalogs">The catalogs of other nodes, if the watcher is an observer.</param>
+    /// <param name="catalogs">
+    /// The peer catalogs of other nodes. Available only if the local node is an observer, which reads those catalogs without joining the
+    /// network.
+    /// </param>
     public NetworkOverview BuildOverview(IReadOnlyList<PeerObservation> observations, TimeSpan now, DateTimeOffset clock, IReadOnlyList<RemoteCatalog>? catalogs = null)
     {
         if (_last is null || (clock - now - _epoch).Duration() > MaxClockDrift)
@@ -121,7 +126,8 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
             _listed[id] = new ObservedNode(observation, samples, new NodeView(id, "", builder.StateOf(observation, samples)) { Number = before?.View.Number ?? ++_lastNumber });
         }
 
-        // An isolated watcher's catalog empties after a few minutes. Keep the last known nodes instead of showing an empty network.
+        // If the local node is cut off from the network, all entries in its catalog expire after a few minutes. In that case, keep the last
+        // known nodes instead of showing an empty network.
         var present = observations.Select(static observation => observation.Entry.Id).ToHashSet();
         var isIsolated = _listed.Values.All(static node => node.View.State == NodeState.Unresponsive);
         foreach (var gone in _listed.Values.Where(node => !isIsolated && !present.Contains(node.Id)).OrderBy(static node => node.Id).ToList())
