@@ -25,16 +25,15 @@ public sealed class MosaikLockHandle : IDistributedSynchronizationHandle
 #pragma warning restore MA0055
 
     /// <summary>
-    /// A fencing token that is greater than the token of every earlier holder, except among callers that may hold a semaphore
-    /// or a read lock together. If the protected resource rejects tokens
-    /// lower than the highest it has seen, it is safe even from a holder whose process was paused for longer than its
-    /// lease.
+    /// A fencing token that is greater than the token of every earlier holder. The order is not guaranteed among callers that may hold a
+    /// semaphore or a read lock concurrently. A resource that rejects tokens lower than the highest token it has seen is protected even
+    /// from a holder whose process was paused for longer than the lease.
     /// </summary>
     public long FencingToken { get; }
 
     /// <summary>
-    /// A token that is canceled when the lock may be lost, one fifth of the lease before another server can acquire it.
-    /// Stop the protected work when it is canceled.
+    /// A token that is canceled when the lock may have been lost. Cancellation occurs one fifth of the lease duration before another server
+    /// can acquire the lock. Stop the protected work when the token is canceled.
     /// </summary>
     /// <exception cref="ObjectDisposedException">The handle is disposed.</exception>
     public CancellationToken HandleLostToken

@@ -12,9 +12,9 @@ public sealed class MosaikLockOptions
     public string Name { get; set; } = "locks";
 
     /// <summary>
-    /// How long a server keeps its locks after it becomes unreachable. The default is 10 s, and the range is one second
-    /// to one day. The lease is renewed automatically, so it does not limit how long a lock can be held. Below 5 s, a
-    /// leader failure can cause other servers to lose their locks.
+    /// How long a server keeps its locks after it becomes unreachable. The default is 10 s, and the range is one second to one day. The
+    /// lease is renewed automatically, so it does not limit how long a lock can be held. With a lease shorter than 5 s, a leader failure
+    /// can cause other servers to lose their locks.
     /// </summary>
     public TimeSpan Lease { get; set; } = TimeSpan.FromSeconds(10);
 
@@ -33,7 +33,10 @@ public sealed class MosaikLockOptions
     /// </summary>
     public string? NodeKey { get; set; }
 
-    /// <summary>Changes the options that all data types share, after the other properties and the configuration. Null (the default) changes nothing.</summary>
+    /// <summary>
+    /// A callback that customizes the replication options. It runs last, after the other properties of this class and the application
+    /// configuration have been applied. Null (the default) leaves the replication options unchanged.
+    /// </summary>
     public Func<ReplicationOptions, ReplicationOptions>? Replication { get; set; }
 
     internal ReplicationOptions Shared { get; set; } = new();

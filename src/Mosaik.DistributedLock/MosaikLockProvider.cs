@@ -17,8 +17,9 @@ namespace Mosaik.DistributedLock;
 /// with <c>AddMosaikLocks()</c>.
 /// </summary>
 /// <remarks>
-/// This class is thread-safe. The providers of one <see cref="MosaikLockOptions.Name"/> on a node share their replica. Waiters acquire a
-/// lock in first-in, first-out order. Under overload, a new caller may take the place of a waiter that has timed out.
+/// This class is thread-safe. Providers on the same node with the same <see cref="MosaikLockOptions.Name"/> share one replica of the lock
+/// state. Waiters acquire a lock in first-in, first-out order. Under overload, a new caller may take over the queue position of a waiter
+/// that has timed out.
 /// </remarks>
 public sealed class MosaikLockProvider
     : IDistributedLockProvider, IDistributedSemaphoreProvider, IDistributedReaderWriterLockProvider, IAsyncDisposable, IDisposable
@@ -61,7 +62,9 @@ public sealed class MosaikLockProvider
         }
     }
 
-    /// <summary>The awaitable conditions of the lock group. Locks can be acquired while the group is online.</summary>
+    /// <summary>
+    /// Provides conditions of the lock group that can be awaited. Locks can be acquired while the group is online (has a leader).
+    /// </summary>
     public GroupWhen When => _driver.Group.When;
 
     /// <inheritdoc/>
@@ -74,8 +77,8 @@ public sealed class MosaikLockProvider
     /// <summary>Creates a semaphore. It is independent of a lock or reader-writer lock with the same name.</summary>
     /// <param name="name">The name, which is case-sensitive.</param>
     /// <param name="maxCount">
-    /// How many callers can hold the semaphore together. If callers pass different values, each is admitted when fewer
-    /// than its own value are ahead of it.
+    /// The maximum number of concurrent holders. If callers pass different values, a caller acquires the semaphore when the number of
+    /// holders and waiters ahead of it is less than the value that this caller passed.
     /// </param>
     /// <returns>The semaphore.</returns>
     public IDistributedSemaphore CreateSemaphore(string name, int maxCount)
@@ -95,7 +98,8 @@ public sealed class MosaikLockProvider
     }
 
     /// <summary>
-    /// The node's last provider leaves the lock group. Locks that are still held are then lost, and become available when the lease expires.
+    /// Disposes the provider. When the last provider with this name on the node is disposed, the node leaves the lock group. Locks that are
+    /// still held are then lost, and become available to other servers when the lease expires.
     /// </summary>
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, 1) == 0 ? _services.ReleaseAsync(_instance) : default;
 

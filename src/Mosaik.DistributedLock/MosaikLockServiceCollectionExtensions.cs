@@ -17,9 +17,10 @@ namespace Microsoft.Extensions.DependencyInjection;
 public static class MosaikLockServiceCollectionExtensions
 {
     /// <summary>
-    /// Registers an <see cref="IDistributedLockProvider"/> whose locks are stored by the replicas themselves, and an
-    /// <see cref="IDistributedSemaphoreProvider"/> and <see cref="IDistributedReaderWriterLockProvider"/> unless others are registered. This
-    /// requires the setting <c>Mosaik:Replicas</c> and a call to <c>services.AddMosaik("name")</c>, in any order.
+    /// Registers an <see cref="IDistributedLockProvider"/> whose locks are stored by the application's own replicas. Also registers an
+    /// <see cref="IDistributedSemaphoreProvider"/> and an <see cref="IDistributedReaderWriterLockProvider"/>, unless these services are
+    /// already registered. Requires the setting <c>Mosaik:Replicas</c> and a call to <c>services.AddMosaik("name")</c> before or after this
+    /// call.
     /// </summary>
     /// <param name="services">The service collection.</param>
     /// <param name="configure">Changes the lock options. Null keeps the defaults.</param>
@@ -39,11 +40,11 @@ public static class MosaikLockServiceCollectionExtensions
         });
         services.AddSingleton<IDistributedLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
 
-        // An application may get these from another store.
+        // Keep existing registrations, because the application may use another backend for semaphores and reader-writer locks.
         services.TryAddSingleton<IDistributedSemaphoreProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
         services.TryAddSingleton<IDistributedReaderWriterLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
 
-        // The other servers need this server's vote even if it never requests a lock.
+        // Create the provider at startup. The lock group needs this server for its quorum, even if this server never requests a lock.
         return services.AddHostedService<EagerActivator<MosaikLockProvider>>();
     }
 }

@@ -11,8 +11,8 @@ namespace Orleans.Hosting;
 #pragma warning restore IDE0130
 
 /// <summary>
-/// Configures Orleans clustering without a database. This requires the setting <c>Mosaik:Replicas</c> and a call to
-/// <c>services.AddMosaik("name")</c>, in any order.
+/// Configures Orleans clustering without a database. These methods require the setting <c>Mosaik:Replicas</c> and a call to
+/// <c>services.AddMosaik("name")</c>. The order of the calls does not matter.
 /// </summary>
 public static class MosaikClusteringExtensions
 {

@@ -6,8 +6,8 @@ namespace Mosaik.Orleans;
 public sealed class MosaikClusteringOptions
 {
     /// <summary>
-    /// The quorum that stores the table: <see cref="Safety.Majority(int)"/> or <see cref="Safety.Strict"/>. It must be
-    /// the same on all silos and clients. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.
+    /// The quorum mode of the table: <see cref="Safety.Majority(int)"/> or <see cref="Safety.Strict"/>. It must be the same on all silos
+    /// and clients. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.
     /// </summary>
     public Safety? Safety { get => Shared.ExplicitSafety; set => Shared = Shared with { ExplicitSafety = value }; }
 
@@ -28,7 +28,10 @@ public sealed class MosaikClusteringOptions
     /// </summary>
     public string? NodeKey { get; set; }
 
-    /// <summary>Changes the options that all data types share, after the other properties and the configuration. Null (the default) changes nothing.</summary>
+    /// <summary>
+    /// A callback that customizes the replication options. It runs last, after the other properties of this class and the application
+    /// configuration have been applied. Null (the default) leaves the replication options unchanged.
+    /// </summary>
     public Func<ReplicationOptions, ReplicationOptions>? Replication { get; set; }
 
     internal ReplicationOptions Shared { get; set; } = new();

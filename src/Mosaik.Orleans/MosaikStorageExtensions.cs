@@ -10,8 +10,8 @@ namespace Orleans.Hosting;
 #pragma warning restore IDE0130
 
 /// <summary>
-/// Configures Orleans grain storage and reminders without a database. This requires the settings <c>Mosaik:Replicas</c> and
-/// <c>Mosaik:DataDirectory</c>, and a call to <c>services.AddMosaik("name")</c>, in any order.
+/// Configures Orleans grain storage and reminders without a database. These methods require the settings <c>Mosaik:Replicas</c> and
+/// <c>Mosaik:DataDirectory</c>, and a call to <c>services.AddMosaik("name")</c>. The order of the calls does not matter.
 /// </summary>
 public static class MosaikStorageExtensions
 {

@@ -5,7 +5,9 @@ namespace Mosaik.Orleans;
 /// <summary>Options for the table that stores grain state or reminders.</summary>
 public class MosaikTableOptions
 {
-    /// <summary>The quorum that stores the table, which must be the same on all silos. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.</summary>
+    /// <summary>
+    /// The quorum mode of the table. It must be the same on all silos. Null (the default) uses a majority of <c>Mosaik:Replicas</c>.
+    /// </summary>
     public Safety? Safety { get => Shared.ExplicitSafety; set => Shared = Shared with { ExplicitSafety = value }; }
 
     /// <summary>How long a read or write waits for a quorum before it throws an <c>OrleansException</c>. The default is 10 s.</summary>
@@ -16,16 +18,21 @@ public class MosaikTableOptions
     /// </summary>
     public bool IsStored { get => Shared.IsStored == true; set => Shared = Shared with { IsStored = value }; }
 
-    /// <summary>Whether the silos may create an empty table. The default is true. Set it to false once they hold data.</summary>
+    /// <summary>Whether the silos may bootstrap a new, empty table. The default is true. Set it to false once the table contains data.</summary>
     public bool AllowBootstrap { get => Shared.AllowBootstrap; set => Shared = Shared with { AllowBootstrap = value }; }
 
     /// <summary>Whether the table affects the readiness and liveness of the node. The default is true.</summary>
     public bool AffectsReadiness { get => Shared.AffectsReadiness; set => Shared = Shared with { AffectsReadiness = value }; }
 
-    /// <summary>The service key of a node registered with <c>AddKeyedMosaik</c>. Null (the default) uses the node of <c>AddMosaik</c>.</summary>
+    /// <summary>
+    /// The service key of a node registered with <c>AddKeyedMosaik</c>. Null (the default) uses the node registered with <c>AddMosaik</c>.
+    /// </summary>
     public string? NodeKey { get; set; }
 
-    /// <summary>Changes the options that all data types share, after the other properties and the configuration. Null (the default) changes nothing.</summary>
+    /// <summary>
+    /// A callback that customizes the replication options. It runs last, after the other properties of this class and the application
+    /// configuration have been applied. Null (the default) leaves the replication options unchanged.
+    /// </summary>
     public Func<ReplicationOptions, ReplicationOptions>? Replication { get; set; }
 
     internal ReplicationOptions Shared { get; set; } = new() { IsStored = true };

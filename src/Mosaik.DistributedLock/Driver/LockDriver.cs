@@ -7,7 +7,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.DistributedLock.Driver;
 
-/// <summary>Owns this process's lock session and its replica of the lock table. Sends the session's commands and notifies callers.</summary>
+/// <summary>
+/// Owns this process's lock session and the local replica of the lock table. Sends the session's commands to the Raft group and notifies
+/// callers of the results.
+/// </summary>
 internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDisposable
 {
     private readonly LockSessionCore _session;
@@ -29,7 +32,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
 
     protected override TimeSpan NextBatchAt => _session.NextCommandAt;
 
-    /// <summary>Requests a lock. The caller must <see cref="Close"/> the returned claim.</summary>
+    /// <summary>Requests a lock and returns the claim that tracks the request. The caller must pass the claim to <see cref="Close"/>.</summary>
     public (Claim Claim, LockCaller Caller) Open(string name, string key, Ticket? ticket, bool waits)
     {
         var caller = new LockCaller(name, Context.Scheduler);
@@ -57,7 +60,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     /// <summary>Releases the lock of a handle that was garbage-collected. It runs on the finalizer thread.</summary>
     public void Abandon(Claim claim, LockCaller caller)
     {
-        // A simulation runs on one thread and must not depend on the garbage collector.
+        // Do nothing in a simulation, which runs on a single thread and must not depend on the timing of garbage collection.
         if (Context.Scheduler is IContinuationScheduler || IsClosed)
             return;
         Context.Scheduler.Post(() => NotifyLostAsync(caller, LossReason.Abandoned));
@@ -92,7 +95,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         {
             _session.Now = Context.Now;
             _batch = _session.TakeCommands();
-            NotifyCallers(LossReason.LeaseExpired); // refused callers need not wait for this batch
+            NotifyCallers(LossReason.LeaseExpired); // report rejected requests now, without waiting for the batch to commit
         }
 
         if (_batch.Count > 0)
@@ -121,7 +124,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         "This server can no longer acquire locks, because it has left the lock group or the group has failed on this server.",
         Failure ?? new ObjectDisposedException(nameof(MosaikLockProvider)));
 
-    /// <summary>Runs under the lock, so it must not call application code.</summary>
+    /// <summary>Delivers the session's pending events. The caller holds <c>Gate</c>, so this method must not run application code.</summary>
     private void NotifyCallers(LossReason loss)
     {
         while (_session.Events.TryDequeue(out var item))
@@ -163,7 +166,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         Abandoned,
     }
 
-    /// <summary>The state machine around the lock table. A query returns the number of requests.</summary>
+    /// <summary>Adapts the lock table to the state machine interfaces. A query returns the number of requests in the table.</summary>
     [WireName("mosaik::locks")]
     private sealed class Machine(LockDriver driver) : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>
     {

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.DistributedLock.Driver;
 
-/// <summary>Log messages of locks; event ids 78xx.</summary>
+/// <summary>Log messages for distributed locks (event ids 78xx).</summary>
 internal static partial class LocksLog
 {
     [LoggerMessage(7801, LogLevel.Warning,

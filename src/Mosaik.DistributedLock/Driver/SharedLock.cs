@@ -6,13 +6,17 @@ using Mosaik.Waiting;
 
 namespace Mosaik.DistributedLock.Driver;
 
-/// <summary>A lock, a semaphore, or one side of a reader-writer lock. It is not reentrant: a second request of the holder waits like any other.</summary>
-/// <param name="driver">The driver.</param>
-/// <param name="name">The name that the application gave.</param>
-/// <param name="ticket">Null for an exclusive lock.</param>
+/// <summary>
+/// A distributed lock, a semaphore, or the read or write side of a reader-writer lock. The lock is not reentrant: if the holder requests it
+/// again, that request waits like any other.
+/// </summary>
+/// <param name="driver">The driver that sends the requests to the replicated lock table.</param>
+/// <param name="name">The lock name that the application passed.</param>
+/// <param name="ticket">The kind of semaphore or reader-writer access to request, or null for an exclusive lock.</param>
 internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null) : IDistributedLock
 {
-    // A name that is too long for the table, or may be invalid Unicode, is hashed. Tickets rely on this rule for their own names.
+    // Hash the name if it is too long for the lock table or contains surrogates, which may be invalid Unicode. Ticket relies on this rule:
+    // its table keys start with a surrogate pair, so they cannot collide with the key of an application's lock.
     private readonly string _key = name.Length <= LockTableCore.MaxNameLength && !name.Any(char.IsSurrogate)
         ? name
         : UniqueId.Hash(MemoryMarshal.AsBytes(name.AsSpan())).ToString(null, null);
@@ -31,7 +35,7 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
     public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
         AcquireOrNullAsync(ValidateTimeout(timeout), cancellationToken);
 
-    /// <summary>Runs outside the async methods, so that an invalid argument throws at the call.</summary>
+    /// <summary>Validates a timeout. It is called outside the async methods, so that an invalid argument throws synchronously.</summary>
     private static TimeSpan ValidateTimeout(TimeSpan timeout) =>
         timeout == Timeout.InfiniteTimeSpan || (timeout >= TimeSpan.Zero && timeout <= TimeSpan.FromMilliseconds(int.MaxValue))
             ? timeout
@@ -49,8 +53,8 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
         if (timeout == Timeout.InfiniteTimeSpan)
             return (await RequestAsync(waits: true, timeout, cancellationToken).ConfigureAwait(false)).Handle;
 
-        // A free lock is acquired however short the timeout is. The timeout is not extended while too few replicas have joined the lock
-        // group, because no response can arrive.
+        // A free lock must be acquired even with a very short timeout, so wait at least one lease duration for the response. The exception
+        // is a lock group that too few replicas have joined: no response can arrive, so the caller's timeout applies unchanged.
         var (start, responseTimeout) = (driver.Time.GetTimestamp(), timeout > driver.Lease || driver.Group.IsAwaitingReplicas ? timeout : driver.Lease);
         for (var attemptStart = TimeSpan.Zero; ;)
         {
@@ -61,7 +65,8 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
             if (handle is not null || !isAnswered || elapsed >= timeout)
                 return handle;
 
-            // A waiter that times out before the table can answer only blocks the others, so the caller tries again instead.
+            // Join the lock's queue only if the remaining time exceeds two round trips. A queued request that times out before its response
+            // arrives would only block other waiters, so with less time left, retry without queueing.
             if (timeout - elapsed > 2 * (elapsed - attemptStart))
                 return (await RequestAsync(waits: true, timeout - elapsed, cancellationToken).ConfigureAwait(false)).Handle;
             attemptStart = elapsed;
@@ -75,7 +80,8 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
         MosaikLockHandle? handle = null;
         try
         {
-            // Under overload nearly every call times out, and an exception for each would take the CPU time that the holders need.
+            // Report a timeout as a null result instead of an exception. Under overload nearly every call times out, and the exceptions
+            // would consume CPU time that the lock holders need.
             using var timer = driver.Time.StartTimer(_ => caller.Result.TrySetResult(null), null, timeout, Timeout.InfiniteTimeSpan);
             var answer = await caller.Result.WaitAsync(CancellationToken.None).AsTask().WaitAsync(cancellationToken).ConfigureAwait(false);
             if (answer == ClaimEvent.TableFull)

@@ -3,7 +3,7 @@ using Mosaik.DistributedLock.Protocol;
 
 namespace Mosaik.DistributedLock.Driver;
 
-/// <summary>A lock that many readers or one writer can hold. A waiting writer keeps later readers out.</summary>
+/// <summary>A lock that many readers or one writer can hold. A waiting writer blocks readers that arrive after it.</summary>
 internal sealed class SharedReaderWriterLock(LockDriver driver, string name) : IDistributedReaderWriterLock
 {
     private readonly SharedLock _read = new(driver, name, Ticket.For(TicketKind.Read, name));

@@ -3,7 +3,7 @@ using Mosaik.DistributedLock.Protocol;
 
 namespace Mosaik.DistributedLock.Driver;
 
-/// <summary>A lock that a number of callers can hold together.</summary>
+/// <summary>A distributed semaphore: a lock that a limited number of callers can hold concurrently.</summary>
 internal sealed class SharedSemaphore(LockDriver driver, string name, int maxCount)
     : SharedLock(driver, name, Ticket.For(TicketKind.Permit, name, maxCount)), IDistributedSemaphore
 {

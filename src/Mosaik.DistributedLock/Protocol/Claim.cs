@@ -3,13 +3,15 @@ namespace Mosaik.DistributedLock.Protocol;
 /// <summary>The lifecycle phase of a <see cref="Claim"/>.</summary>
 internal enum ClaimPhase
 {
-    /// <summary>The request is not applied yet, or waits in the lock table.</summary>
+    /// <summary>The request has not been applied to the lock table yet, or is waiting in the lock's queue.</summary>
     Requested,
 
-    /// <summary>The claim's ticket is in the table and waits for earlier tickets.</summary>
+    /// <summary>
+    /// A semaphore or reader-writer request (a ticket) is in the lock table and is waiting for earlier tickets to be released.
+    /// </summary>
     Queued,
 
-    /// <summary>The table has granted the lock. The caller is notified once enough of the lease is known to remain.</summary>
+    /// <summary>The table has granted the lock. The caller is notified once the session has confirmed that enough lease time remains.</summary>
     Granted,
 
     /// <summary>The caller holds the lock.</summary>
@@ -35,11 +37,13 @@ internal enum ClaimEvent
     /// <summary>The caller must no longer rely on the lock.</summary>
     Lost,
 
-    /// <summary>The request has left the table.</summary>
+    /// <summary>The request has been removed from the lock table.</summary>
     Released,
 }
 
-/// <summary>A request of this process for a lock.</summary>
+/// <summary>
+/// Tracks one lock request of this process, from the acquire call until the request is removed from the replicated lock table.
+/// </summary>
 /// <param name="number">The request number, unique within the session.</param>
 /// <param name="name">The name of the lock.</param>
 /// <param name="waits">Whether the request queues if the lock is held.</param>
@@ -56,7 +60,10 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
 
     public Ticket? Ticket { get; init; }
 
-    /// <summary>Whether the ticket was not admitted and may not wait. The caller is notified once the ticket has left the table.</summary>
+    /// <summary>
+    /// Whether the resource was unavailable for a ticket that must not wait. The caller is notified once the ticket has been removed from
+    /// the table.
+    /// </summary>
     public bool IsRefused { get; set; }
 
     public ClaimPhase Phase { get; set; }
@@ -66,18 +73,18 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
     /// <summary>Whether the request was ever sent, and so may be in the table.</summary>
     public bool WasSent { get; set; }
 
-    /// <summary>Whether its ticket was left out of a batch because the resource seemed to be taken.</summary>
+    /// <summary>Whether the request was omitted from a command batch because the local table showed the ticket's resource as held.</summary>
     public bool IsDeferred { get; set; }
 
-    /// <summary>Whether its caller stopped waiting without ever holding the lock, so that its fencing token is unused.</summary>
+    /// <summary>Whether the caller stopped waiting without ever holding the lock. In that case the fencing token was never used.</summary>
     public bool HasGivenUp { get; set; }
 
-    /// <summary>How often its place in the queue was granted to a caller that had given up.</summary>
+    /// <summary>How many times the lock was granted to this queue position after the caller had stopped waiting.</summary>
     public int WastedGrants { get; set; }
 
     /// <summary>The requested ticket or lock name. Waiting claims with equal targets are interchangeable.</summary>
     public object Target => (object?)Ticket ?? Name;
 
-    /// <summary>Adopts the request of a claim whose release was never sent.</summary>
+    /// <summary>Takes over the request, and thus the queue position, of an abandoned claim whose release has not been sent.</summary>
     public void TakePlaceOf(Claim other) => (Number, Name, WasSent, WastedGrants) = (other.Number, other.Name, true, other.WastedGrants);
 }

@@ -6,7 +6,7 @@ internal interface ILockObserver
     /// <summary>A session has renewed its lease.</summary>
     void OnRenewed(ulong session, TimeSpan renewedAt, TimeSpan lease);
 
-    /// <summary>A session has no request in the table any more.</summary>
+    /// <summary>A session no longer has any requests in the table.</summary>
     void OnIdle(ulong session);
 
     /// <summary>A request was granted its lock.</summary>
@@ -25,7 +25,7 @@ internal enum AbsenceReason
     Released,
     Expired,
 
-    /// <summary>The lock is held, and the request does not wait.</summary>
+    /// <summary>The lock is held, and the request was a try-acquire, which does not queue.</summary>
     Unavailable,
 
     /// <summary>The table is at capacity, or the lock name is too long.</summary>

@@ -15,16 +15,18 @@ internal enum LockVerb
     /// <summary>Releases a lock or leaves its queue.</summary>
     Release = 2,
 
-    /// <summary>Only renews the lease, which the operations above also do.</summary>
+    /// <summary>Renews the session's lease and does nothing else. The three operations above also renew the lease.</summary>
     Renew = 3,
 
-    /// <summary>Sent by another server when a whole lease has passed since the given renewal of the session.</summary>
+    /// <summary>
+    /// Expires a session. Another server sends this command when a full lease duration has passed since the renewal given in the command.
+    /// </summary>
     Expire = 4,
 }
 
 /// <summary>A command of the lock table. All commands are idempotent.</summary>
 /// <param name="Verb">The operation.</param>
-/// <param name="Session">The random id of the process that the command concerns.</param>
+/// <param name="Session">The session id, a random number that identifies the process to which the command applies.</param>
 /// <param name="RenewedAt">When that process sent the command, by its own monotonic clock. Other nodes treat it only as an increasing number.</param>
 /// <param name="Lease">How long the session lasts without a renewal.</param>
 /// <param name="Request">The request number, unique within the session.</param>

@@ -1,24 +1,30 @@
 namespace Mosaik.DistributedLock.Protocol;
 
-// Builds the command batches. An abandoned request blocks its lock until its release is committed, so under overload such requests could
-// block it permanently. The session prevents this locally, because a new rule in the table would make an upgrade irreversible
-// (docs/web/locks.md#overload).
+// Builds the command batches. A request whose caller has stopped waiting blocks the lock until the request's release is committed. Under
+// overload, a steady flow of such requests could block the lock permanently. The session prevents this locally, because changing the rules
+// of the replicated table would make it impossible to roll back an upgrade (docs/web/locks.md#overload).
 internal sealed partial class LockSessionCore
 {
     private const int MaxBatch = 1024;
 
-    /// <summary>Callers that all give up within a round trip would otherwise pass a lock among themselves forever, and starve all other waiters.</summary>
+    /// <summary>
+    /// A grant is wasted if the caller has already stopped waiting. After this many wasted grants, a queue position is released instead of
+    /// reused. Otherwise, callers that all time out within a round trip could occupy the position forever and starve all other waiters.
+    /// </summary>
     private const int MaxWastedGrants = 4;
 
-    /// <summary>How many more new waiters than it has permits a congested target gets in one batch.</summary>
+    /// <summary>For a congested lock, a batch includes one new waiter per permit plus this many extra waiters.</summary>
     private const int SpareWaiters = 4;
 
     private static readonly TimeSpan CongestionTime = TimeSpan.FromSeconds(1);
 
-    // The targets that were recently granted to a caller that had given up, and until when they count as congested.
+    // Maps each congested lock or semaphore (Claim.Target) to the time until which it is treated as congested. A wasted grant marks the
+    // target as congested.
     private readonly Dictionary<object, TimeSpan> _congested = [];
 
-    /// <summary>Returns the next batch. It may also refuse claims, which adds to <see cref="Events"/>.</summary>
+    /// <summary>
+    /// Returns the next batch of commands. This method may also reject requests, and reports each rejection in <see cref="Events"/>.
+    /// </summary>
     public List<LockCommand> TakeCommands()
     {
         var postponed = _congested.Count > 0 ? RelieveCongestion() : null;
@@ -32,7 +38,9 @@ internal sealed partial class LockSessionCore
                 continue;
             if (claim is { Waits: false, WasSent: false, Ticket: { } ticket } && !_tickets.TryPlan(ticket, planned))
             {
-                // This node's table may lag. Once this batch is applied, the table has every release that preceded the call.
+                // The local table shows the resource as held, but may be stale. Defer the request once: after this batch is applied, the
+                // local table reflects every release that preceded the acquire call. If the resource is still held then, reject the
+                // request.
                 if (claim.IsDeferred)
                     refused.Add(claim);
                 else
@@ -53,7 +61,9 @@ internal sealed partial class LockSessionCore
         return commands;
     }
 
-    /// <summary>Returns a command for a retry. An acquisition whose caller no longer waits becomes a renewal.</summary>
+    /// <summary>
+    /// Returns the command to send on a retry. An acquire command whose caller has stopped waiting is replaced by a lease renewal.
+    /// </summary>
     public LockCommand Rebuild(LockCommand command) =>
         command.Verb is LockVerb.Acquire or LockVerb.TryAcquire && _claims.GetValueOrDefault(command.Request) is null or { Phase: ClaimPhase.Releasing }
             ? new LockCommand(LockVerb.Renew, self, command.RenewedAt, _lease)
@@ -67,8 +77,9 @@ internal sealed partial class LockSessionCore
     }
 
     /// <summary>
-    /// In an overloaded queue, the first waiter is always the one that is just timing out. New callers therefore take over such places. Their
-    /// request repeats the original one, so the table reports a grant again if it has already made one.
+    /// Gives the queue positions of timed-out callers to new callers, because in an overloaded queue a waiter reaches the front just as it
+    /// times out. The new caller resends the original request, so the table repeats the grant notification if it has already granted the
+    /// lock.
     /// </summary>
     /// <returns>The new waiters that this batch omits, because their commands would only delay the releases.</returns>
     private HashSet<Claim> RelieveCongestion()
@@ -76,7 +87,8 @@ internal sealed partial class LockSessionCore
         HashSet<Claim> postponed = [];
         foreach (var claims in _unsent.Select(number => _claims[number]).ToLookup(static claim => claim.Target).Where(claims => _congested.GetValueOrDefault(claims.Key) > Now))
         {
-            // The newest waiters have the most time left. The oldest is sent too, so that a patient caller does not starve.
+            // Send the newest waiters, which have the most time left. Also send the oldest waiter, so that a caller with a long timeout
+            // does not starve.
             var waiters = claims.Where(static claim => claim is { Waits: true, WasSent: false }).ToList();
             var permits = claims.Key is Ticket ticket ? ticket.Kind == TicketKind.Read ? MaxBatch : ticket.Permits : 1;
             var limit = Math.Clamp(permits, 1, MaxBatch) + SpareWaiters;

@@ -4,12 +4,12 @@ using Mosaik.Waiting;
 namespace Mosaik.DistributedLock.Protocol;
 
 /// <summary>
-/// The lock session of one process. It turns callers' requests into table commands, renews its lease, and expires the leases of
-/// unresponsive processes.
+/// The lock session of one process. The session tracks each local request as a <see cref="Claim"/>, turns the requests into commands for
+/// the replicated lock table, renews its own lease, and expires the leases of unresponsive processes.
 /// </summary>
 /// <remarks>
-/// Every command renews the session's lease, under the rules of <see cref="LeaseTracker"/>. Set <see cref="Now"/> before every input. The
-/// owner executes one batch of <see cref="TakeCommands"/> at a time, and retries it until it is applied.
+/// Every command renews the session's lease (see <see cref="LeaseTracker"/>). The driver must set <see cref="Now"/> before each call. It
+/// executes one batch from <see cref="TakeCommands"/> at a time, and retries the batch until it is applied.
 /// </remarks>
 /// <param name="self">The session id.</param>
 /// <param name="lease">The lease duration.</param>
@@ -40,7 +40,10 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
 
     private TimeSpan RenewalAt => _claims.Count > 0 ? _leases.RenewAt : TimeSpan.MaxValue;
 
-    /// <summary>Requests the exclusive lock <paramref name="name"/> or, if <paramref name="ticket"/> is given, the ticket's resource.</summary>
+    /// <summary>
+    /// Requests the exclusive lock <paramref name="name"/>, or the semaphore or reader-writer access described by <paramref name="ticket"/>
+    /// if that argument is not null.
+    /// </summary>
     public Claim Open(string name, bool waits, object caller, Ticket? ticket = null)
     {
         var number = ++_lastNumber;
@@ -66,7 +69,9 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         _unsent.Add(claim.Number);
     }
 
-    /// <summary>Reports held locks as lost if the lease is no longer valid, and hands granted locks to their callers if it is fresh.</summary>
+    /// <summary>
+    /// Reports held locks as lost if the lease is no longer valid. Hands granted locks to their callers if the lease was renewed recently.
+    /// </summary>
     public void Advance()
     {
         if (Now >= LossDeadline)
@@ -102,7 +107,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     /// <inheritdoc/>
     public void OnRenewed(ulong session, TimeSpan renewedAt, TimeSpan lease)
     {
-        // A late renewal does not return the locks that a stalled process has already lost.
+        // If this process stalled past its lease, its locks are already lost. A late renewal must not restore them.
         if (session == self && Now >= LossDeadline)
             MarkHeldLocksLost();
         _leases.OnRenewed(session, renewedAt, lease, Now);
@@ -119,7 +124,8 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
             return;
         if (!_claims.TryGetValue(request, out var claim))
         {
-            // An acquire attempt that seemed to have failed was applied after its release.
+            // An acquire command that appeared to have failed was applied after the matching release. No caller is waiting, so release the
+            // lock again.
             _claims.Add(request, claim = new Claim(request, name, waits: false, caller: null) { WasSent = true });
             Close(claim);
         }
@@ -170,7 +176,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         }
         else
         {
-            // The request left the queue when the lease expired, so it is sent again.
+            // The table dropped the queued request when the lease expired, so send the request again.
             claim.Phase = ClaimPhase.Requested;
             _unsent.Add(request);
         }
@@ -187,7 +193,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         foreach (var claim in _claims.Values.Where(static claim => claim.WasSent).ToArray())
         {
             if (claim.Phase == ClaimPhase.Queued)
-                claim.Phase = ClaimPhase.Requested; // it is queued again below
+                claim.Phase = ClaimPhase.Requested; // OnGranted below queues the claim again
             var token = requests.GetValueOrDefault(claim.Number)?.Token;
             if (token is null || (claim.Phase is ClaimPhase.Granted or ClaimPhase.Held && token != claim.FencingToken))
                 OnAbsent(self, claim.Number, AbsenceReason.Expired);
@@ -199,8 +205,8 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     }
 
     /// <summary>
-    /// A lost lock stays in the table until its holder releases it or the lease expires, because the protected work may take a moment to
-    /// stop.
+    /// Marks all held locks as lost. A lost lock stays in the table until the holder releases it or the lease expires, because the
+    /// protected work may take a moment to stop.
     /// </summary>
     private void MarkHeldLocksLost()
     {

@@ -29,7 +29,8 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 
     /// <param name="command">The command.</param>
     /// <param name="microseconds">
-    /// The group's agreed time. It is a lower bound for tokens, so that they keep increasing even after all servers restart.
+    /// The group's replicated clock, in microseconds. It is a lower bound for fencing tokens, so that tokens keep increasing even after all
+    /// servers restart.
     /// </param>
     public void Apply(in LockCommand command, long microseconds)
     {
@@ -116,7 +117,9 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
             GrantFirst(node.Value.Name);
     }
 
-    /// <summary>Removes all requests of the session before it grants any lock, because the next waiter may belong to the same session.</summary>
+    /// <summary>
+    /// Expires a session. All its requests are removed before any lock is granted, because the next waiter may belong to the same session.
+    /// </summary>
     private void Expire(Session session)
     {
         LinkedListNode<Request>[] nodes = [.. session.Requests.Values];
@@ -178,7 +181,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
 /// <param name="Session">The id of the requesting session.</param>
 /// <param name="Number">The request number, unique within the session.</param>
 /// <param name="Name">The name of the lock.</param>
-/// <param name="Token">Its fencing token; 0 while it waits.</param>
+/// <param name="Token">The fencing token, or 0 while the request is waiting.</param>
 internal sealed record Request(ulong Session, ulong Number, string Name, long Token);
 
 /// <summary>A request in a snapshot, with the last renewal and the lease of its session.</summary>

@@ -1,16 +1,19 @@
 namespace Mosaik.DistributedLock.Protocol;
 
-/// <summary>An index of the tickets in the table, which decides when a ticket of this process holds its resource.</summary>
+/// <summary>
+/// Indexes the tickets (semaphore and reader-writer requests) in the lock table, and decides when a local ticket is admitted, that is,
+/// acquires its resource.
+/// </summary>
 /// <remarks>
-/// The decision depends only on earlier tickets, and those can only leave. It is therefore safe even if this node's table lags behind.
-/// The capacity of the table bounds the index.
+/// Admission depends only on the tickets ahead in the queue, and that set can only shrink. The decision is therefore safe even if the local
+/// table is stale. The size of the index is bounded by the table's capacity.
 /// </remarks>
 internal sealed class TicketQueuesCore
 {
     private readonly Dictionary<string, ResourceQueue> _queues = new(StringComparer.Ordinal);
     private readonly Dictionary<(ulong Session, ulong Request), (string Resource, long Token)> _positions = [];
 
-    /// <summary>Records a request that the table has granted, if it is a ticket. It may be recorded again.</summary>
+    /// <summary>Adds a request that the table has granted. Ignores duplicates and requests that are not tickets.</summary>
     public void Add(ulong session, ulong request, string name, long token)
     {
         if (Ticket.Parse(name) is not { } ticket || !_positions.TryAdd((session, request), (ticket.Resource, token)))
@@ -22,7 +25,7 @@ internal sealed class TicketQueuesCore
             queue.NotReading.Add(token);
     }
 
-    /// <summary>Whether a recorded ticket holds its resource.</summary>
+    /// <summary>Returns whether the indexed ticket with the given fencing token has acquired its resource.</summary>
     public bool IsAdmitted(Ticket ticket, long token)
     {
         var queue = _queues[ticket.Resource];
@@ -34,7 +37,10 @@ internal sealed class TicketQueuesCore
         };
     }
 
-    /// <summary>Counts a new ticket among those of a batch, unless the recorded and the planned tickets would keep it from being admitted.</summary>
+    /// <summary>
+    /// Returns whether a new ticket would be admitted immediately, given the indexed tickets and the tickets already planned for the
+    /// current command batch. If so, increments the per-resource counts in <paramref name="planned"/>.
+    /// </summary>
     public bool TryPlan(Ticket ticket, Dictionary<string, (int All, int NotReading)> planned)
     {
         if (!planned.TryGetValue(ticket.Resource, out var ahead) && _queues.TryGetValue(ticket.Resource, out var queue))
@@ -46,7 +52,7 @@ internal sealed class TicketQueuesCore
         return true;
     }
 
-    /// <summary>Registers a local claim, which <see cref="Remove"/> returns once its ticket is admitted.</summary>
+    /// <summary>Registers a local request as waiting. <see cref="Remove"/> returns the request's claim once the ticket is admitted.</summary>
     public void Wait(Ticket ticket, Claim claim) => _queues[ticket.Resource].Waiting[claim.FencingToken] = (ticket, claim);
 
     /// <summary>Removes a request that has left the table, and returns the waiting claims that are now admitted.</summary>
@@ -71,14 +77,14 @@ internal sealed class TicketQueuesCore
         _positions.Clear();
     }
 
-    /// <summary>Records the tickets of a loaded table.</summary>
+    /// <summary>Indexes the tickets of a table that was loaded from a snapshot.</summary>
     public void Load(LockTableCore table)
     {
         foreach (var request in table.Sessions.SelectMany(session => table.RequestsOf(session.Id)).Where(static request => request.Token > 0))
             Add(request.Session, request.Number, request.Name, request.Token);
     }
 
-    /// <summary>The tickets of one resource, by their tokens.</summary>
+    /// <summary>The tickets for one resource, ordered by fencing token.</summary>
     private sealed class ResourceQueue
     {
         public SortedSet<long> All { get; } = [];

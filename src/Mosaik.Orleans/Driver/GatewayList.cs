@@ -8,7 +8,9 @@ using Orleans.Runtime;
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>Lists the gateways from a client's local replica of the membership table, which also works while the silos have no leader.</summary>
+/// <summary>
+/// Lists the gateways from the client's local replica of the membership table. This works even while the table's Raft group has no leader.
+/// </summary>
 internal sealed class GatewayList(MembershipGroup group, IOptions<GatewayOptions> options) : IGatewayListProvider
 {
     public TimeSpan MaxStaleness => options.Value.GatewayListRefreshPeriod;
@@ -26,7 +28,8 @@ internal sealed class GatewayList(MembershipGroup group, IOptions<GatewayOptions
         }
         catch (TimeoutException)
         {
-            // This client has no copy yet. Orleans retries an empty list, whereas an exception would fail the start of the host.
+            // This client has not received the table yet. Orleans retries when the list is empty, whereas an exception would fail host
+            // startup.
             return [];
         }
 

@@ -28,10 +28,11 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
 
     public void Participate(ISiloLifecycle lifecycle)
     {
-        // Orleans creates participants when the silo starts. Every silo therefore joins the table's quorum before a grain needs it.
+        // Intentionally empty. Implementing the interface makes Orleans construct this provider at silo startup, so every silo joins the
+        // table's Raft group before a grain needs the table.
     }
 
-    // These methods resume on the grain's scheduler, because they change its state.
+    // These methods resume on the grain's scheduler, because they modify the grain's state.
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
         var row = await _table.GetAsync(KeyOf(stateName, grainId)).ForOrleansAsync().ConfigureAwait(true);
@@ -43,7 +44,8 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
     {
         var (eTag, bytes) = (grainState.ETag, _serializer.Serialize(grainState.State).ToArray());
 
-        // The default serializer writes types and members that it does not read. The write must fail, rather than the grain's next activation.
+        // The default serializer can serialize some types and properties that it cannot deserialize. Verify the round trip, so that the
+        // error surfaces in this write instead of the grain's next activation.
         RoundTrip.Require(grainState.State, _serializer.Deserialize<T>(new BinaryData(bytes)), bytes, state => _serializer.Serialize(state).ToArray());
         var revision = await _table.CompareAndSetAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag), bytes).ForOrleansAsync().ConfigureAwait(true)
             ?? throw Conflict(stateName, grainId, eTag);

@@ -11,8 +11,8 @@ using Orleans.Configuration;
 namespace Mosaik.Orleans.Driver;
 
 /// <summary>
-/// This process's member of the group that replicates a cluster's membership table. Calls wait through a leader change, up to the
-/// configured timeout.
+/// The local member of the Raft group that replicates an Orleans cluster's membership table. During a leader change, calls wait for the new
+/// leader, up to the configured timeout.
 /// </summary>
 internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
 {
@@ -39,7 +39,7 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
         var name = UniqueId.From("mosaik.net/orleans").Derive(cluster.ServiceId).Derive(cluster.ClusterId);
         _group = network.Groups.Join(
             GroupKey.FromName(name),
-            static () => new MembershipMachine(), // with a factory, a client can follow silos that have bootstrapped the table again
+            static () => new MembershipMachine(), // a factory lets a client start over if the silos bootstrap a new table
             group with { Name = "orleans", RepeatableCalls = true, MaxCommandBytes = MaxCommandBytes });
     }
 

@@ -31,7 +31,7 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
 
     public Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken = default) => ReadAsync(null, cancellationToken);
 
-    /// <summary>A silo inserts only its own row.</summary>
+    /// <summary>Inserts a row and records this node as the row's owner, because a silo only ever inserts its own row.</summary>
     public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken = default)
     {
         _hasInserted = true;
@@ -67,7 +67,7 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
 
     private static string ETagOf(long revision) => revision.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>An ETag that this table did not issue yields -1, which matches no revision.</summary>
+    /// <summary>Parses an ETag. Returns -1, which matches no revision, if the ETag is not in this table's format.</summary>
     private static long RevisionOf(string? eTag) => long.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var revision) ? revision : -1;
 
     private static DateTime TimeOf(long ticks) => new(ticks, DateTimeKind.Utc);
@@ -90,13 +90,14 @@ internal sealed class MembershipTable(MembershipGroup group) : IMembershipTable
         StartTime = TimeOf(row.StartedAt),
         IAmAliveTime = TimeOf(row.AliveAt),
         SuspectTimes = row.Suspicions is []
-            ? null // as in a new entry
+            ? null // the default of a new MembershipEntry
             : [.. row.Suspicions.Select(static vote => Tuple.Create(SiloAddress.FromParsableString(vote.Silo), TimeOf(vote.At)))],
     };
 
     /// <summary>
-    /// Only one process at a time has a node's identity, so the silos that this node ran before are dead. Orleans knows that only if the
-    /// address is the same. Otherwise it does not join until their rows are stale, which takes minutes if no silo is left to probe them.
+    /// Marks the silos that previously ran on this node as dead. This is safe because only one process at a time can have a node's
+    /// identity. Orleans detects a restart by itself only if the silo address is unchanged. Otherwise the new silo cannot join until the
+    /// old rows become stale, which takes minutes if no other silo is running to probe the old silos.
     /// </summary>
     private async Task DeclarePredecessorsDeadAsync(CancellationToken cancellationToken)
     {

@@ -5,7 +5,7 @@ using Mosaik.Networking;
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>Reads and checks the options that all providers have.</summary>
+/// <summary>Reads and validates the options that are common to all Orleans providers.</summary>
 internal static class ProviderSettings
 {
     /// <summary>Overrides options with a provider's configuration section. Aspire adds <c>ServiceKey</c> and <c>ConnectionName</c> to every such section.</summary>
@@ -15,7 +15,10 @@ internal static class ProviderSettings
         new SettingsSection(section).Value("Timeout", DurationText.Parse, timeout),
         section["NodeKey"] is [_, ..] key ? key : nodeKey);
 
-    /// <summary>When all silos stop together, the slowest still needs a quorum to save its grains and to write that it is dead.</summary>
+    /// <summary>
+    /// Validates the timeout and uses it as the default <c>QuorumHoldTime</c>: how long a stopping silo stays in the group to preserve the
+    /// quorum. When all silos stop together, the slowest silo still needs a quorum to save its grains and to mark itself as dead.
+    /// </summary>
     public static ReplicationOptions WithQuorumHold(this ReplicationOptions options, TimeSpan timeout, string owner) => timeout.TotalDays is > 0 and <= 1
         ? options with { QuorumHoldTime = options.QuorumHoldTime ?? timeout }
         : throw new MosaikConfigurationException($"{owner}.Timeout", "must be greater than zero and at most one day");

@@ -12,7 +12,7 @@ using Schedule = (long StartTicks, long PeriodTicks);
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>Stores reminders in the order of their grains' hashes, so that a silo's part of the ring is a range of keys.</summary>
+/// <summary>Stores reminders ordered by grain hash, so that each silo's segment of the consistent hash ring is a contiguous key range.</summary>
 internal sealed class ReminderTable(IServiceProvider services) : IReminderTable, IAsyncDisposable, IDisposable
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
@@ -28,10 +28,14 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
 
     public Task<ReminderTableData> ReadRows(uint begin, uint end) => ReadRows(begin, end, CancellationToken.None);
 
-    /// <summary>Reads the hashes after <paramref name="begin"/> up to and including <paramref name="end"/>, on a ring.</summary>
+    /// <summary>
+    /// Reads the reminders whose grain hash lies between <paramref name="begin"/> (exclusive) and <paramref name="end"/> (inclusive). The
+    /// range may wrap around the hash ring.
+    /// </summary>
     /// <remarks>
-    /// It waits for a quorum until the silo stops. Orleans repeats a failed read of a range only after minutes, and after three failures of
-    /// the first one it rejects all registrations until a read succeeds.
+    /// If no quorum is available, this method retries until the silo stops, because a failure is costly. Orleans retries a failed range
+    /// read only after minutes. If the initial read fails three times, Orleans also rejects all reminder registrations until a read
+    /// succeeds.
     /// </remarks>
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
@@ -84,7 +88,7 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
             }
             catch (MosaikException error) when (error is not NetworkClosedException)
             {
-                // The table logs why it is unavailable, and reports it to the health checks.
+                // Retry without logging. The table already logs why it is unavailable and reports the reason to the health checks.
                 await new Signal().WaitAsync(RetryDelay, stop).ConfigureAwait(false);
             }
         }

@@ -15,7 +15,7 @@ namespace Mosaik.Orleans.Driver;
 /// <summary>Helpers that the providers share: opening tables, and converting keys, ETags and errors.</summary>
 internal static class SiloTables
 {
-    /// <summary>Opens a table without waiting for it, so that a rolling update can add a provider.</summary>
+    /// <summary>Opens a table without waiting for it to come online, so that a provider can be added in a rolling update.</summary>
     public static Table<TKey, TValue> Open<TKey, TValue>(IServiceProvider services, string name, MosaikTableOptions options, string method)
         where TKey : notnull
     {
@@ -33,16 +33,25 @@ internal static class SiloTables
         }
     }
 
-    /// <summary>A part of a grain id as text. Bytes that are not text are written in hexadecimal after a NUL, so that no two ids share a key.</summary>
+    /// <summary>
+    /// Converts the type or key of a grain id to a string. Input that is not valid UTF-8 or starts with NUL is encoded as NUL followed by
+    /// hexadecimal digits, so that different ids never produce the same string.
+    /// </summary>
     public static string TextOf(ReadOnlySpan<byte> id) => Utf8.IsValid(id) && id is not [0, ..] ? Encoding.UTF8.GetString(id) : $"\0{Convert.ToHexString(id)}";
 
     public static IdSpan IdOf(string text) => text.Length == 0 ? default : new(text[0] == '\0' ? Convert.FromHexString(text.AsSpan(1)) : Encoding.UTF8.GetBytes(text));
 
-    /// <summary>Converts an ETag to a revision. A null or empty ETag stands for a missing row, and a foreign ETag matches no row.</summary>
+    /// <summary>
+    /// Converts an ETag to a revision. A null or empty ETag means that the row does not exist. A malformed ETag yields a revision that
+    /// matches no row.
+    /// </summary>
     public static Revision RevisionOf(string? eTag) => new(
         string.IsNullOrEmpty(eTag) ? 0 : ulong.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0 ? number : ulong.MaxValue);
 
-    /// <summary>Orleans cannot serialize this library's exceptions, not even as inner exceptions, so a remote caller would never see them.</summary>
+    /// <summary>
+    /// Converts Mosaik exceptions to <c>OrleansException</c>. Orleans cannot serialize Mosaik exceptions, even as inner exceptions, so they
+    /// would never reach a remote caller.
+    /// </summary>
     public static async Task<T> ForOrleansAsync<T>(this ValueTask<T> call)
     {
         try

@@ -86,8 +86,8 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
     }
 
     /// <summary>
-    /// Includes the votes, because a silo that was just declared dead may have a very old heartbeat, and the other silos must still see its
-    /// status.
+    /// Returns the latest timestamp in a row, including the suspicion votes. A silo that was just declared dead may have a very old
+    /// heartbeat, and its row must be retained so that the other silos can see the new status.
     /// </summary>
     private static long LastActivityOf(Row row) => row.Suspicions.Select(static vote => vote.At).Append(row.StartedAt).Append(row.AliveAt).Max();
 

@@ -1,21 +1,21 @@
 namespace Mosaik.Orleans.Protocol;
 
-/// <summary>Records in a row which node runs the silo.</summary>
+/// <summary>Stores the id of the Mosaik node that runs a silo in the silo's membership row.</summary>
 /// <remarks>
-/// The node id is a suffix of the role name, which Orleans only displays. A new field would change the format of the table, whereas silos
-/// of all versions preserve the role name when they update a row.
+/// The node id is appended to the role name, which Orleans uses only for display. A separate field would change the table's format. The
+/// role name needs no format change, and silos of all versions preserve it when they update a row.
 /// </remarks>
 internal static class RowOwner
 {
     private const string Separator = ";mosaik-node=";
 
-    /// <summary>The id of the node, or null if the row names none.</summary>
+    /// <summary>Returns the node id stored in the row, or null if the row has no node id.</summary>
     public static string? Of(Row row) => IndexIn(row) is >= 0 and var at ? row.RoleName?[(at + Separator.Length)..] : null;
 
-    /// <summary>The role name as Orleans gave it. An empty name becomes null.</summary>
+    /// <summary>Returns the original role name, without the node id. An empty name is returned as null.</summary>
     public static string? RoleOf(Row row) => IndexIn(row) switch { < 0 => row.RoleName, 0 => null, var at => row.RoleName?[..at] };
 
-    /// <summary>Adds the id of a node to a row that has none.</summary>
+    /// <summary>Appends a node id to the role name of a row that does not have a node id yet.</summary>
     public static Row With(Row row, string? owner) => owner is null ? row : row with { RoleName = row.RoleName + Separator + owner };
 
     private static int IndexIn(Row row) => row.RoleName?.LastIndexOf(Separator, StringComparison.Ordinal) ?? -1;

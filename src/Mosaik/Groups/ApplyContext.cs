@@ -35,10 +35,13 @@ public readonly record struct ApplyContext(
         init => _time = value;
     }
 
-    /// <summary>The feature level at the log position of the commands, which is the same on all members. The default is 1.</summary>
+    /// <summary>
+    /// The active feature level (the state machine version that the members have agreed on) when these commands are applied. It is the same
+    /// on all members. The default is 1.
+    /// </summary>
     internal int FeatureLevel { get => field + 1; init => field = value - 1; }
 
-    /// <summary>The context of a later command of the same batch.</summary>
+    /// <summary>Returns the context for the command that is <paramref name="commands"/> positions later in the same batch.</summary>
     internal ApplyContext After(int commands) =>
         commands == 0 ? this : this with { Committed = new LogCursor(Term, new LogIndex(Committed.Index.Value + (ulong)commands)) };
 

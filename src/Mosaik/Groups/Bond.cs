@@ -24,7 +24,9 @@ public sealed class Bond
     /// <summary>Gets the latest known peer entry of the remote member.</summary>
     public PeerEntry Peer => _connection.Peer.Entry;
 
-    /// <summary>Gets whether both ends support the .NET protocol extensions. This is false for Rust members.</summary>
+    /// <summary>
+    /// Gets whether both ends support the .NET protocol extensions. This is false for members that run the Rust implementation of mosaik.
+    /// </summary>
     public bool IsExtended => _connection.IsExtended;
 
     /// <summary>Gets the smoothed round-trip time, or null if it is unknown.</summary>

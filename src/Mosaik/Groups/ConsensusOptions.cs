@@ -35,8 +35,8 @@ public sealed record ConsensusOptions
 
     /// <summary>
     /// How long a follower waits without hearing from the leader before it starts an election. The default is
-    /// <see cref="GroupsOptions.ElectionTimeout"/> if that is set, and otherwise two heartbeat intervals, but 1 to 2 s. In
-    /// a group with Rust nodes or with a release that lacks pre-vote, the latter is 2 s.
+    /// <see cref="GroupsOptions.ElectionTimeout"/> if that option is set. If neither option is set, the timeout is two heartbeat intervals,
+    /// clamped to between 1 and 2 s; a group with members that lack Raft pre-vote (Rust nodes and older releases) uses 2 s instead.
     /// </summary>
     public TimeSpan ElectionTimeout
     {
@@ -45,8 +45,8 @@ public sealed record ConsensusOptions
     }
 
     /// <summary>
-    /// The maximum random time added to each election timeout. The default is 500 ms, and zero disables jitter.
-    /// Only a quarter of it is added to the default timeout of 1 s.
+    /// The maximum random time added to each election timeout. The default is 500 ms, and zero disables jitter. When the election timeout
+    /// has its default of 1 s, the jitter is limited to a quarter of this value.
     /// </summary>
     public TimeSpan ElectionTimeoutJitter { get; init; } = TimeSpan.FromMilliseconds(500);
 
@@ -69,10 +69,13 @@ public sealed record ConsensusOptions
     /// <summary>The timeout of a strong query (leader read). The default is 2 s.</summary>
     public TimeSpan QueryTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>The election timeout of the node or the collection. Unlike an explicit one, it does not delay the bootstrap.</summary>
+    /// <summary>
+    /// The election timeout inherited from the node's or the collection's options. Unlike an explicit <see cref="ElectionTimeout"/>, an
+    /// inherited value does not prevent a new group from bootstrapping early.
+    /// </summary>
     internal TimeSpan? InheritedElectionTimeout { get; init; }
 
-    /// <summary>The election timeout for groups in which no pre-vote prevents unnecessary elections.</summary>
+    /// <summary>The election timeout for groups that cannot use pre-vote to prevent unnecessary elections.</summary>
     internal TimeSpan FallbackElectionTimeout => _electionTimeout ?? InheritedElectionTimeout ?? TimeSpan.FromSeconds(2);
 
     /// <summary>
@@ -111,7 +114,10 @@ public sealed record ConsensusOptions
         OptionCheck.Positive(QueryTimeout);
     }
 
-    /// <summary>Checks the timeout of a node or collection against the default heartbeat interval and voter replacement delay.</summary>
+    /// <summary>
+    /// Validates an election timeout from a node's or a collection's options. The bounds are derived from the default heartbeat interval
+    /// and the default voter replacement delay.
+    /// </summary>
     internal static void ValidateInherited(TimeSpan? electionTimeout) => OptionCheck.Require(
         electionTimeout is null or { TotalSeconds: > 0.5 and <= 30 }, nameof(ElectionTimeout),
         FormattableString.Invariant($"must be longer than 500 ms and at most 30 s, but is {electionTimeout?.TotalSeconds} s"));

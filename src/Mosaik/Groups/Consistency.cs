@@ -1,6 +1,6 @@
 namespace Mosaik.Groups;
 
-/// <summary>Specifies the read consistency of a query: which member's state answers it.</summary>
+/// <summary>Specifies the read consistency of a query, which determines whether the local node or the leader answers the query.</summary>
 public enum Consistency
 {
     /// <summary>

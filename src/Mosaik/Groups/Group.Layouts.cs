@@ -7,17 +7,19 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups;
 
-// Calls in a group whose members run different releases.
+// Compatibility checks for groups whose members run different releases, for example during a rolling upgrade.
 public partial class Group<TCommand, TQuery, TResult>
 {
     /// <summary>
-    /// Activates a feature level permanently. Releases that do not support it can then no longer join
-    /// the group or open its directory. Call it before each use of a new feature: it completes synchronously if the level is active.
+    /// Permanently activates a feature level (a version of the state machine's behavior). Releases that do not support the level can then
+    /// no longer join the group or open the group's directory. Call this method before each use of a new feature; it completes
+    /// synchronously if the level is already active.
     /// </summary>
     /// <param name="level">The level, which this node's state machine must support.</param>
     /// <param name="cancellationToken">Cancels the wait. The level may still be activated.</param>
     /// <exception cref="GroupOfflineException">
-    /// A member does not support the level, or a voter or the leader was missing for 15 seconds. In the latter case the level may still be activated.
+    /// A member does not support the level, or a voter or the leader was unreachable for 15 seconds. After such a timeout, the level may
+    /// still be activated.
     /// </exception>
     /// <exception cref="NotSupportedException">The group uses <see cref="Safety.Available"/>, which always has level 1.</exception>
     internal async ValueTask ActivateFeatureLevelAsync(int level, CancellationToken cancellationToken = default)
@@ -29,7 +31,10 @@ public partial class Group<TCommand, TQuery, TResult>
             await RequestLevelAsync(level, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>The layout that covers the releases of all bonded members; null if none has sent one, or if they are incompatible.</summary>
+    /// <summary>
+    /// Returns the merged type layout (serialization schema) of all connected members. Returns null if no member has announced a layout or
+    /// if the layouts are incompatible.
+    /// </summary>
     internal async ValueTask<Layout?> GetPeerLayoutAsync()
     {
         List<Layout> layouts = [];
@@ -38,8 +43,8 @@ public partial class Group<TCommand, TQuery, TResult>
     }
 
     /// <summary>
-    /// The error for commands that some member cannot read; null if all can. A member that cannot decode a committed command stops, and one
-    /// that ignores a part of it diverges.
+    /// Returns an exception if some member cannot fully decode the commands, or null if all members can. Such commands must not be
+    /// committed: a member that fails to decode a command stops, and a member that ignores part of a command diverges.
     /// </summary>
     private GroupOfflineException<TCommand>? FindPendingUpgrade(ReadOnlySpan<TCommand> commands)
     {
@@ -68,7 +73,8 @@ public partial class Group<TCommand, TQuery, TResult>
             cancellationToken.ThrowIfCancellationRequested();
             await Loop.InvokeAsync(() => (obstacle = _driver.RequestLevel(level)) is null).ConfigureAwait(false);
 
-            // A node that is still catching up may find the level active, although an older member is connected to it.
+            // Give up only if this node is online. A node that is still catching up may yet learn that the level is already active, even
+            // though it is connected to a member with an older release.
             if (obstacle is { NeedsUpgrade: true } && IsOnline)
                 break;
             try

@@ -25,7 +25,10 @@ public partial class Group<TCommand, TQuery, TResult>
         return await _driver.StepDownAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Executes encoded commands only if this node is still the leader of a term, which fences off a stalled former leader.</summary>
+    /// <summary>
+    /// Executes encoded commands only if this node is still the leader in <paramref name="term"/>. This prevents a former leader from
+    /// writing after a long pause.
+    /// </summary>
     internal ValueTask<LogRange> ExecuteAsLeaderAsync(ReadOnlyMemory<byte>[] encoded, Term term, CancellationToken cancellationToken)
     {
         ThrowIfDisposed();

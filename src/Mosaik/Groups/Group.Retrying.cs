@@ -8,7 +8,7 @@ namespace Mosaik.Groups;
 // Calls that are retried across leader changes.
 public partial class Group<TCommand, TQuery, TResult>
 {
-    /// <summary>The options of <c>ExecuteOnceAsync</c> if the caller gives none.</summary>
+    /// <summary>The default options for overloads without a <see cref="CallOptions"/> parameter.</summary>
     private protected static readonly CallOptions UntilCanceled = new() { Timeout = Timeout.InfiniteTimeSpan }, NoRetries = new() { Timeout = TimeSpan.Zero };
 
     /// <summary>
@@ -17,9 +17,9 @@ public partial class Group<TCommand, TQuery, TResult>
     /// <see cref="GroupOptions.RepeatableCalls"/>.
     /// </summary>
     /// <remarks>
-    /// After a cancellation, the outcome of the command is unknown. To make sure that it is executed, call again with
-    /// the same id, at any time and on any member, even after a restart. The group remembers the ids of the last
-    /// 100,000 such calls; a retry of an older call is executed again.
+    /// After a cancellation, the outcome of the command is unknown. To make sure that the command is executed, call again with the same id.
+    /// You can do so on any member, even after a restart. The group remembers the ids of the last 100,000 such calls; a retry of an older
+    /// call is executed again.
     /// </remarks>
     /// <param name="command">The command.</param>
     /// <param name="id">
@@ -102,8 +102,8 @@ public partial class Group<TCommand, TQuery, TResult>
 
     internal ReadOnlyMemory<byte>[] Encode(TCommand[] commands) => CommandEncoder.Encode(_instance.Machine.Commands, commands, Options, id: null).Commands;
 
-    /// <summary>Executes a command under an id by which the group deduplicates its retries.</summary>
-    /// <returns>Its index, and its outcome unless it was applied before this call began.</returns>
+    /// <summary>Executes a command with a deduplication id, so that the command is applied only once even if it is retried.</summary>
+    /// <returns>The command's log index and result. The result is null if the command had been applied before this call started.</returns>
     private protected async ValueTask<(LogIndex Index, AppliedCommand? Applied)> DeduplicateAsync(
         TCommand command, UniqueId? id, CallOptions options, CancellationToken cancellationToken)
     {
@@ -132,8 +132,8 @@ public partial class Group<TCommand, TQuery, TResult>
     }
 
     /// <summary>
-    /// Creates the check that runs before a retry. While a call waits, its handle may be disposed, or a member may be downgraded to a
-    /// release that cannot read its commands.
+    /// Creates a check that can veto a retry. The check is needed because, while the call waits, the handle may be disposed or a member may
+    /// be downgraded to a release that cannot decode the commands.
     /// </summary>
     private Func<OfflineReason?> VetoOf(TCommand[] commands) =>
         () => Volatile.Read(ref _disposed) != 0 ? OfflineReason.NoLeader : FindPendingUpgrade(commands)?.Reason;

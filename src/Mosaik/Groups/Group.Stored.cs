@@ -20,10 +20,10 @@ public partial class Group<TCommand, TQuery, TResult>
     public string? MissingVoters => MissingVotersText.Of(Status.Core);
 
     /// <summary>
-    /// Gets whether this node has come online and finished joining. With <see cref="Safety.Majority(int)"/>, that means
-    /// that it has replaced its predecessor as a voter or is not needed as one. The value then stays true whatever
-    /// happens to other members, so it suits a readiness check: a rolling restart that continues earlier can lose the
-    /// quorum.
+    /// Gets whether this node has come online and finished joining. With <see cref="Safety.Majority(int)"/>, joining is finished when the
+    /// node has taken over the voter position of the process that it replaces, or is not needed as a voter. The value then stays true
+    /// regardless of other members, which makes it suitable for a readiness check. A rolling restart that stops the next node before this
+    /// value is true can lose the quorum.
     /// </summary>
     public bool HasSettled => Status.HasSettled;
 }

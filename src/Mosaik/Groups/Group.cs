@@ -52,12 +52,12 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// </summary>
     public GroupId Id => _driver.GroupId;
 
-    /// <summary>The definition that the application has opened.</summary>
+    /// <summary>The name and configuration with which the application opened the group.</summary>
     internal Protocol.Definitions.GroupDefinition Definition => _driver.Context.Definition;
 
     internal GroupReadiness Readiness => _instance.Readiness;
 
-    /// <summary>Gets the options in effect, which are those of the first <c>Join</c> call on this node.</summary>
+    /// <summary>Gets the options in effect. They come from the first <c>Join</c> call for this group on this node.</summary>
     public GroupOptions Options => _instance.Options;
 
     /// <summary>Gets the connections (bonds) to the other members.</summary>
@@ -115,8 +115,8 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     internal bool HasBeenOnline => Status.TimesOnline > 0;
 
     /// <summary>
-    /// Gets whether the group has not been bootstrapped because too few replicas have opened it, as in the first rollout of a release that
-    /// adds it. A call would wait for a leader in vain.
+    /// Gets whether the group cannot bootstrap yet because too few replicas have opened it. This happens, for example, during the rollout
+    /// of the first release that uses the group. In this state no leader can be elected, so calls cannot succeed.
     /// </summary>
     public bool IsAwaitingReplicas => _instance.Readiness.IsAwaitingReplicas;
 
@@ -250,7 +250,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// Closes the handle. Disposing the node's last handle leaves the group, usually within milliseconds.
     /// </summary>
     /// <remarks>
-    /// Calls in flight complete first. A voter then waits until a standby has replaced it, for at most half of
+    /// In-flight calls complete first. If this node is a voter, it then waits for a standby member to replace it, for at most half of
     /// <see cref="NetworkOptions.ShutdownTimeout"/>.
     /// </remarks>
     /// <returns>A task that completes when the handle is closed and, for the last handle, the group is left.</returns>
@@ -289,7 +289,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
         return Traced(call, AwaitIndexAsync(command, call, cancellationToken));
     }
 
-    /// <summary>Ends the call's span with its result.</summary>
+    /// <summary>Wraps the result so that the call's tracing span, if any, is closed when the call completes.</summary>
     private protected static ValueTask<T> Traced<T>(CommandCall call, ValueTask<T> result) => call.Trace?.ObserveAsync(result) ?? result;
 
     private protected CommandCall Submit(
@@ -355,7 +355,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
 
     private protected GroupOfflineException<TCommand> Failed(TCommand[] commands, in CommandCompletion result)
     {
-        var (outcome, reason) = result.Failure ?? new(OfflineOutcome.Unknown, OfflineReason.ReplyLost); // executed, without a reply
+        var (outcome, reason) = result.Failure ?? new(OfflineOutcome.Unknown, OfflineReason.ReplyLost); // no failure means that only the reply is missing
         return new(Id, commands, outcome, reason, result.Assigned, MissingVoters);
     }
 
@@ -377,7 +377,7 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     {
         var answer = await call.Result.WaitAsync(cancellationToken).ConfigureAwait(false);
         if (FindQueryConflict() is { } conflict)
-            throw conflict; // the leader has changed since the call began
+            throw conflict; // a leader with incompatible types took over during the call
         if (answer.Outcome == QueryOutcome.Failed)
             throw answer.Error ?? new InvalidOperationException("The query failed.");
         if (answer.Outcome != QueryOutcome.Answered)

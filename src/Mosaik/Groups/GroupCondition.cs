@@ -57,7 +57,7 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     /// <param name="cancellationToken">Cancels this wait.</param>
     /// <returns>A task that completes when the condition is met.</returns>
     /// <exception cref="TimeoutException">The condition was not met within the timeout.</exception>
-    [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
+    [OverloadResolutionPriority(-1)] // makes WaitAsync(default) bind to the CancellationToken overload
     public ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default) =>
         TimeLimit.WaitAsync(WaitAsync, timeout, Time, "a group", cancellationToken);
 

@@ -43,14 +43,14 @@ public readonly record struct GroupCondition<TValue> : IEquatable<GroupCondition
     /// <param name="cancellationToken">Cancels this wait.</param>
     /// <returns>The value that satisfied the condition.</returns>
     /// <exception cref="TimeoutException">The condition was not met within the timeout.</exception>
-    [OverloadResolutionPriority(-1)] // WaitAsync(default) means no token
+    [OverloadResolutionPriority(-1)] // makes WaitAsync(default) bind to the CancellationToken overload
     public async ValueTask<TValue> WaitAsync(TimeSpan timeout, CancellationToken cancellationToken = default)
     {
         var (self, met) = (this, default(TValue));
         await TimeLimit.WaitAsync(
             async token => met = await self.WaitAsync(token).ConfigureAwait(false), timeout, _time ?? TimeProvider.System, "a group",
             cancellationToken).ConfigureAwait(false);
-        return met!; // the completed wait has set it
+        return met!; // assigned by the callback above
     }
 
     /// <summary>

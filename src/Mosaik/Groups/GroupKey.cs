@@ -25,13 +25,16 @@ public sealed class GroupKey : IEquatable<GroupKey>
 
     private GroupKey(UniqueId secret) => _secret = secret;
 
-    /// <summary>The secret itself, for the proof of membership.</summary>
+    /// <summary>The raw secret, from which membership proofs are computed.</summary>
     internal UniqueId Secret => _secret;
 
-    /// <summary>False if the key is derived from names that every node may know, so that an operator need not prove knowledge of it.</summary>
+    /// <summary>
+    /// Whether the key is confidential. False if the key is derived only from names that any node may know. In that case, an operator does
+    /// not have to prove knowledge of the key.
+    /// </summary>
     internal bool IsSecret { get; private init; } = true;
 
-    /// <summary>Creates a key that only identifies its group, and does not protect it.</summary>
+    /// <summary>Creates a non-secret key, which identifies a group but does not restrict access to it.</summary>
     internal static GroupKey FromName(UniqueId name) => new(name) { IsSecret = false };
 
     /// <summary>Derives a key from a name and its optional <see cref="ReplicationOptions.Secret"/>.</summary>

@@ -8,7 +8,9 @@ namespace Mosaik.Groups;
 /// Identifies a member of a group by its peer id and incarnation. A process that restarts without its state is a
 /// different member.
 /// </summary>
-/// <remarks>Members are ordered by peer id, then by incarnation. The wire format is 32 plus 16 raw bytes.</remarks>
+/// <remarks>
+/// Members are ordered by peer id, then by incarnation. The wire format is the 32-byte peer id followed by the 16-byte incarnation.
+/// </remarks>
 /// <param name="PeerId">The id of the member's node.</param>
 /// <param name="Incarnation">
 /// The member's incarnation, or <c>Incarnation.None</c> if the peer does not send one.

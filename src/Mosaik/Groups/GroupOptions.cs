@@ -40,9 +40,9 @@ public sealed record GroupOptions : ReplicationOptions
     public bool MayFound { get => AllowBootstrap; init => AllowBootstrap = value; }
 
     /// <summary>
-    /// How long a restarted member waits before it becomes leader without a majority of the members that were present
-    /// at its last write, which may have newer data. This applies to <see cref="Safety.Available"/> with a data
-    /// directory. The default is 30 s, and the value may be infinite.
+    /// How long a restarted member waits for the group's previous members, which may have newer data. Until this timeout expires, the
+    /// member becomes leader only if it reaches a majority of the members that were present at its last write. This applies to
+    /// <see cref="Safety.Available"/> with a data directory. The default is 30 s, and the value may be infinite.
     /// </summary>
     public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
@@ -51,15 +51,16 @@ public sealed record GroupOptions : ReplicationOptions
     public TimeSpan ReunionTimeout { get => RejoinTimeout; init => RejoinTimeout = value; }
 
     /// <summary>
-    /// A custom store for the log while the group is running, or null (the default) to keep the log in memory. This
-    /// does not provide persistence: the group owns the store and clears it on joining, because log entries cannot be
-    /// resumed without the term, vote and identity. To persist a group, use <see cref="NetworkOptions.DataDirectory"/>.
+    /// A custom store for the log while the group is running, or null (the default) to keep the log in memory. A custom store does not
+    /// provide persistence. The group owns the store and clears it on joining, because Raft cannot resume from log entries without the
+    /// matching term, vote and member identity. To persist a group, use <see cref="NetworkOptions.DataDirectory"/>.
     /// </summary>
     public ILogStore? LogStore { get; init; }
 
     /// <summary>
-    /// Whether log verification compares the bytes of entries in addition to their terms. The default is true. Set it
-    /// to false if equal commands can be serialized differently, such as unordered maps written by Rust members.
+    /// Whether a follower compares the bytes of entries, in addition to their terms, when it verifies its log against the leader's log. The
+    /// default is true. Set it to false if the same command can serialize to different bytes, as unordered maps do on nodes that run Rust
+    /// mosaik.
     /// </summary>
     public bool VerifyEntryBytes { get; init; } = true;
 
@@ -82,9 +83,9 @@ public sealed record GroupOptions : ReplicationOptions
     public int MaxBatchCommands { get; init; } = 4096;
 
     /// <summary>
-    /// Whether weak queries (local reads) are answered from the initial state, which may be empty, before this node has
-    /// been online in the group. The default is false: queries wait until the node is online, and fail if that takes
-    /// longer than a single node needs to elect itself.
+    /// Whether weak queries (local reads) are answered before this node first comes online in the group. Such queries see the initial
+    /// state, which may be empty. The default is false: queries wait until the node is online, and fail if that takes longer than a lone
+    /// node would need to elect itself leader.
     /// </summary>
     public bool AnswersBeforeOnline { get; init; }
 
@@ -104,19 +105,19 @@ public sealed record GroupOptions : ReplicationOptions
     public bool AgreesOnTime { get; init; }
 
     /// <summary>
-    /// The serialization format of commands, queries and results for which the state machine has no codec. If null (the
-    /// default), <see cref="NetworkOptions.Format"/> applies. With any format except postcard, the format's name
-    /// replaces the name of the state machine's class in the group id.
+    /// The serialization format of commands, queries and results for which the state machine has no custom codec. If null (the default),
+    /// <see cref="NetworkOptions.Format"/> applies. With the Postcard format, the group id depends on the state machine's class name. With
+    /// any other format, the id depends on the format's name instead.
     /// </summary>
     [AffectsGroupId]
     public DatumFormat? Format { get; init; }
 
     /// <summary>
-    /// Whether this node re-executes commands that were rolled back after a network partition under
-    /// <see cref="Safety.Available"/>. They run after the winning side's commands, in their original order, and once
-    /// each even if several members had them. A state machine can change or skip them by implementing
-    /// <see cref="IReconsidering{TCommand}"/>. Requires <see cref="RepeatableCalls"/>. The default is false, because a
-    /// command can have a different effect on a different state.
+    /// Whether this node re-executes commands that were rolled back after a network partition under <see cref="Safety.Available"/>. The
+    /// commands run in their original order, after the commands from the winning side of the partition. Each command runs only once, even
+    /// if several members resubmit it. A state machine can change or skip commands by implementing <see cref="IReconsidering{TCommand}"/>.
+    /// Requires <see cref="RepeatableCalls"/>. The default is false, because a command can have a different effect when it is applied to a
+    /// different state.
     /// </summary>
     public bool ReexecuteLostCommands { get; init; }
 
@@ -127,9 +128,10 @@ public sealed record GroupOptions : ReplicationOptions
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// The maximum number of uncommitted commands that this node may have in flight, including those from
-    /// <c>FeedAsync</c>. The default is 65,536. Above this limit, or above 1 to 8 MiB depending on the number of members, further calls wait in order
-    /// (backpressure). A call that exceeds either limit by itself is submitted alone.
+    /// The maximum number of uncommitted commands that this node may have in flight, including commands from <c>FeedAsync</c>. The default
+    /// is 65,536. The total size in flight is also limited, to between 1 and 8 MiB depending on the number of members. When either limit is
+    /// reached, further calls wait in order (backpressure). A call that exceeds a limit by itself is submitted when no other commands are
+    /// in flight.
     /// </summary>
     public int CommandQueueCapacity { get; init; } = 65_536;
 
@@ -152,28 +154,45 @@ public sealed record GroupOptions : ReplicationOptions
     /// </summary>
     internal (string? Name, bool IsReported)? Collection { get; init; }
 
-    /// <summary>Whether <see cref="Name"/> identifies the group within its application, as in a .NET host.</summary>
+    /// <summary>
+    /// Whether <see cref="Name"/> uniquely identifies the group within the application. This is true for groups registered with the .NET
+    /// host.
+    /// </summary>
     internal bool IsHosted { get; init; }
 
-    /// <summary>Whether the key alone identifies the group, as for the library's data types. Other tickets are then a definition conflict.</summary>
+    /// <summary>
+    /// Whether the group key alone identifies the group, as it does for the built-in data types. If so, a group with the same key but
+    /// different ticket validators is reported as a configuration conflict instead of being treated as an unrelated group.
+    /// </summary>
     internal bool IsNamed { get; init; }
 
-    /// <summary>The name that the key is derived from. An operator who knows the secret needs it to derive the key again.</summary>
+    /// <summary>The name from which the group key is derived. An operator needs both this name and the secret to recompute the key.</summary>
     internal StoreId KeyName { get; init; }
 
-    /// <summary>The open instance of the data type that owns the group, or null. Only the modules above this one interpret it.</summary>
+    /// <summary>
+    /// The data type instance (such as a lock service) that owns the group, or null. The value is opaque here and is used only by higher
+    /// layers.
+    /// </summary>
     internal object? Service { get; init; }
 
-    /// <summary>Whether commands have spans. A work queue traces its jobs instead of its batches and lease renewals.</summary>
+    /// <summary>
+    /// Whether commands create tracing spans. A work queue disables this, because it traces individual jobs rather than its internal
+    /// commands.
+    /// </summary>
     internal bool IsTraced { get; init; } = true;
 
     /// <summary>A description of the group for operators who inspect its directory. If null, the state machine's type name is used.</summary>
     internal string? Label { get; init; }
 
-    /// <summary>The types of a collection, whose state machine has only bytes as commands.</summary>
+    /// <summary>
+    /// The serialization schemas of a collection's types. They must be passed explicitly, because a collection's state machine sees only
+    /// raw bytes.
+    /// </summary>
     internal Protocol.Layouts.GroupLayouts? Layouts { get; init; }
 
-    /// <summary>For tests: how many calls of <see cref="RepeatableCalls"/> are remembered. All members must agree.</summary>
+    /// <summary>
+    /// For tests: the number of call ids retained for deduplication (<see cref="RepeatableCalls"/>). All members must use the same value.
+    /// </summary>
     internal int RememberedCalls { get; init; } = AppliedCalls.Capacity;
 
     /// <summary>The role that this node announces to peers, or null if the safety mode has no roles.</summary>

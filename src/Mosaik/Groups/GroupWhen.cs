@@ -4,9 +4,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// The awaitable conditions of a group, as in <c>await group.When.Online()</c>. When the group stops,
-/// <see cref="Offline"/> is met and all other waits fail with <see cref="GroupTerminatedException"/>. If this node
-/// diverges, waits that require it to participate again fail with <see cref="GroupDivergedException"/>.
+/// The awaitable conditions of a group, as in <c>await group.When.Online()</c>. When the group stops, <see cref="Offline"/> is met and all
+/// other waits fail with <see cref="GroupTerminatedException"/>. If this node diverges from the group, waits for conditions that the node
+/// can no longer reach, such as being online, fail with <see cref="GroupDivergedException"/>.
 /// </summary>
 public sealed class GroupWhen
 {
@@ -34,7 +34,7 @@ public sealed class GroupWhen
         return GroupCondition<PeerId>.On(
             _status,
             s => start.Leader is null ? s.Elections > start.Elections : s.LeaderChanges > start.LeaderChanges,
-            static s => s.LastLeader!.Value); // a leader was known
+            static s => s.LastLeader!.Value); // the predicate implies that a leader was elected
     }
 
     /// <summary>Returns a condition that is met while the given node is the leader.</summary>

@@ -86,7 +86,7 @@ public sealed class Group<TCommand, TQuery, TResult, TReply> : Group<TCommand, T
         return applied is null
             ? throw new GroupOfflineException<TCommand>(
                 Id, [command], OfflineOutcome.Unknown, OfflineReason.ReplyLost, new LogRange(index, index))
-            : new ReplyAt<TReply>((TReply)applied.Reply!, index); // this group's state machine has produced the reply
+            : new ReplyAt<TReply>((TReply)applied.Reply!, index); // the state machine's replies are always TReply
     }
 
     /// <summary>Like <see cref="Group{TCommand, TQuery, TResult}.ExecuteEncodedAsync"/>, but returns the state machine's reply.</summary>

@@ -9,8 +9,9 @@ public sealed record GroupsOptions
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The election timeout of all groups and collections that do not set their own. It must be longer than 500 ms and at
-    /// most 30 s, and may differ between nodes. Null (the default) means 1 s with the default heartbeat interval.
+    /// The election timeout for all groups and collections that do not set their own timeout. It must be longer than 500 ms and at most 30
+    /// s, and may differ between nodes. If null (the default), the timeout is derived from the heartbeat interval, and is 1 s for the
+    /// default interval.
     /// </summary>
     public TimeSpan? ElectionTimeout { get; init; }
 

@@ -20,12 +20,13 @@ public interface ISnapshotable
     IEnumerable<ReadOnlyMemory<byte>> Save();
 
     /// <summary>Replaces the entire state with a snapshot. An exception stops the group on this node.</summary>
-    /// <param name="pieces">The chunks, with the order and boundaries that <see cref="Save"/> gave them.</param>
+    /// <param name="pieces">The chunks exactly as <see cref="Save"/> returned them, in the same order.</param>
     void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces);
 
     /// <summary>
-    /// Replaces the entire state with a snapshot, and releases its chunks. The default calls <see cref="Load"/>. Implement it for a
-    /// large state: a dequeued chunk can be garbage-collected, so the node never holds both the whole snapshot and the whole state.
+    /// Replaces the entire state with a snapshot, dequeuing the chunks as they are read. The default implementation calls
+    /// <see cref="Load"/>. Implement this method if the state is large: each dequeued chunk can be garbage-collected, so the node never
+    /// holds both the whole snapshot and the whole state in memory.
     /// </summary>
     /// <param name="pieces">The chunks, as for <see cref="Load"/>.</param>
     void Consume(Queue<ReadOnlyMemory<byte>> pieces) => Load([.. pieces]);

@@ -7,9 +7,9 @@ namespace Mosaik.Groups;
 /// mechanism, for example as a diff, in chunks from several members, or through shared storage.
 /// </summary>
 /// <remarks>
-/// The group still decides which state to use: it chooses the source member, has the leader confirm the log position of
-/// that member's offer, and applies the later entries. The state machine only transfers the bytes. Implementing this
-/// interface changes the group id.
+/// The source member creates an <i>offer</i>, which describes how to fetch its state. The group chooses the source member, has the leader
+/// confirm the offer's log position, and applies later log entries after the transfer. The state machine only transfers the bytes.
+/// Implementing this interface changes the group id.
 /// </remarks>
 public interface IStateTransfer : ISnapshotable
 {
@@ -28,9 +28,9 @@ public interface IStateTransfer : ISnapshotable
     ReadOnlyMemory<byte> Offer();
 
     /// <summary>
-    /// Fetches exactly the state that an offer describes. This method runs concurrently with the group's event loop and
-    /// must not modify the state machine. The group passes the result to <see cref="ISnapshotable.Load"/> if it still
-    /// needs it. If the method throws, the exception is logged and another member is asked.
+    /// Fetches exactly the state that an offer describes. This method runs concurrently with the group's event loop and must not modify the
+    /// state machine. If the state is still needed afterwards, the group passes the result to <see cref="ISnapshotable.Load"/>. If this
+    /// method throws, the group logs the exception and requests an offer from another member.
     /// </summary>
     /// <param name="source">The member that made the offer.</param>
     /// <param name="offer">The result of <see cref="Offer"/> on that member.</param>

@@ -4,8 +4,8 @@ using Mosaik.Quic;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A random 16-byte id that distinguishes a process that restarted without its state from its predecessor. A voter with
-/// a data directory persists its incarnation and remains the same member after a restart.
+/// A random 16-byte id for one lifetime of a member's Raft state. A process that restarts without its state gets a new incarnation and is
+/// treated as a different member. A voter with a data directory persists its incarnation and remains the same member after a restart.
 /// </summary>
 /// <remarks>Incarnations are ordered by their bytes. All zeros represents a peer that sends no incarnation.</remarks>
 public readonly partial record struct Incarnation : IComparable<Incarnation>

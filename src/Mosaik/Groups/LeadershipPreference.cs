@@ -15,16 +15,18 @@ public readonly record struct LeadershipPreference
     public static LeadershipPreference Normal => default;
 
     /// <summary>
-    /// Gets the preference of a node that replicates and serves other members, but neither votes nor becomes leader.
-    /// Under <see cref="Safety.Majority(int)"/>, a voter with this preference still votes, and becomes leader if no
-    /// other voter has all committed entries.
+    /// Gets the preference of a node that replicates the log and serves data to other members, but neither votes nor becomes leader. Under
+    /// <see cref="Safety.Majority(int)"/>, a voter with this preference still votes, and becomes leader if no other voter has all committed
+    /// entries.
     /// </summary>
     public static LeadershipPreference Observer => new(0, isObserver: true);
 
     /// <summary>Gets whether this preference is <see cref="Observer"/>.</summary>
     public bool IsObserver { get; }
 
-    /// <summary>An observer that becomes leader as a last resort, when every candidate lacks entries that it has.</summary>
+    /// <summary>
+    /// An observer that becomes leader only as a last resort, when every candidate is missing entries from the observer's log.
+    /// </summary>
     internal static LeadershipPreference StandIn => new(0, isObserver: true) { StandsIn = true };
 
     /// <summary>Whether this preference is <see cref="StandIn"/>.</summary>

@@ -164,8 +164,8 @@ public sealed class NetworkGroups
     }
 
     /// <summary>
-    /// Wakes all groups after a change of state that they poll: which seed peers have responded, or whether another process has this node's
-    /// identity.
+    /// Wakes all groups so that they re-read node-wide state. Called when a seed peer responds, and when another process starts or stops
+    /// using this node's identity.
     /// </summary>
     internal void WakeAll()
     {
@@ -184,20 +184,26 @@ public sealed class NetworkGroups
             RemoveUnderLock(instance, isGraceful: true);
         }
 
-        await instance.Driver.StopAsync(isGraceful: true).ConfigureAwait(false); // RemoveUnderLock has started it
+        await instance.Driver.StopAsync(isGraceful: true).ConfigureAwait(false); // waits for the stop started above
     }
 
-    /// <summary>Hands this node's votes over before the node stops, for a host that allows more time than the node's shutdown timeout.</summary>
+    /// <summary>
+    /// Hands this node's voter roles over to standby members before the node stops. The .NET host uses this method when it allows more time
+    /// for shutdown than the node's own shutdown timeout.
+    /// </summary>
     internal async Task HandOverVotesAsync(TimeSpan timeout)
     {
         await BeforeLeaving().ConfigureAwait(false);
         await Task.WhenAll(Drivers.Select(driver => driver.HandOverVoteAsync(timeout))).ConfigureAwait(false);
     }
 
-    /// <summary>The last writes of a graceful shutdown. They are idempotent, and precede the vote handover, which rejects new calls.</summary>
+    /// <summary>
+    /// A callback that performs the final writes of a graceful shutdown. It must be idempotent. It runs before the voter roles are handed
+    /// over, because the handover rejects new calls.
+    /// </summary>
     internal Func<Task> BeforeLeaving { get; set; } = static () => Task.CompletedTask;
 
-    /// <summary>Leaves all groups, and waits for those that are being left. May be called again.</summary>
+    /// <summary>Leaves all groups, and also waits for leave operations that are already in progress. May be called more than once.</summary>
     internal async ValueTask StopAsync(bool isGraceful)
     {
         Task[] leaving;
@@ -214,7 +220,8 @@ public sealed class NetworkGroups
     }
 
     /// <summary>
-    /// Lists the arguments of a repeated join that are ignored. The state machine is listed because the new instance may have state.
+    /// Lists the arguments that are ignored when a group is joined a second time. A state machine other than <see cref="NoOp"/> is always
+    /// listed, because the ignored instance may have state.
     /// </summary>
     private static List<string> Differences(Type machineType, GroupOptions first, GroupOptions second)
     {
@@ -227,8 +234,10 @@ public sealed class NetworkGroups
     }
 
     /// <summary>
-    /// Returns the id shared by all definitions that conflict with this one. For a collection, they have the same name. For a hosted group,
-    /// they have the same key and signature. Otherwise they differ only in the safety mode, the secret, the format or the state machine's class name.
+    /// Returns the group's family id. Groups in the same family are treated as conflicting configurations of one logical group. Collections
+    /// are in the same family if they have the same name. Groups registered with the .NET host are in the same family if they have the same
+    /// key and signature. Other groups are in the same family if they differ only in the safety mode, the secret, the format or the state
+    /// machine's class name.
     /// </summary>
     private static UniqueId FamilyOf(GroupKey key, GroupId namelessId, UniqueId signature, GroupOptions options) =>
         options.Collection is not null ? GroupDefinition.FamilyOfCollection(GroupKey.FromName(key.Secret, options.Secret))
@@ -302,7 +311,10 @@ public sealed class NetworkGroups
 
     private DatumFormat FormatOf(GroupOptions? options) => options?.Format ?? Context.DefaultFormat;
 
-    /// <summary>Applies the node's default safety mode unless the options specify one. An observer then joins as a learner.</summary>
+    /// <summary>
+    /// Applies the node's default safety mode if the options do not specify a mode. If the default mode uses a quorum, a state machine with
+    /// the Observer preference joins as a learner.
+    /// </summary>
     private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.HasExplicitSafety.Value ? options : options with
     {
         Safety = Context.DefaultSafety,
@@ -324,7 +336,10 @@ public sealed class NetworkGroups
                 + "NetworkOptions.DataDirectory");
     }
 
-    /// <summary>Adds a group to the peer entry and then creates it, so that a group that does not fit is rejected before it exists.</summary>
+    /// <summary>
+    /// Adds a group to the local peer entry and then creates the group. This order ensures that no group is created if the peer entry is
+    /// full.
+    /// </summary>
     private T RegisterAndCreate<T>(GroupDefinition definition, GroupOptions options, Func<GroupListing, T> create)
         where T : GroupInstance
     {
@@ -378,7 +393,7 @@ public sealed class NetworkGroups
             RequiresExtendedPeers = machine.RequiresExtendedPeers,
             Label = LabelOf(adapter, options),
 
-            // A group without state loses nothing when its key changes.
+            // The identity is used to detect that a changed key would leave existing data behind. A stateless group has no data to lose.
             Identity = options is { IsHosted: true, Name: { } hosted } && machine is not NoOp ? machine.Signature.Derive(hosted) : null,
         };
         context.Layouts = LayoutGuard.Create(context, options.Layouts ?? GroupLayouts.Of(adapter.Commands, adapter.Queries, adapter.Results));

@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// The options that everything with a Raft group has in common: groups, collections, tables, work queues, locks, rate limits and the Orleans
-/// providers. The first handle that a node opens determines their values.
+/// The options common to all Raft-based features: groups, collections, tables, work queues, locks, rate limits and the Orleans providers.
+/// If a node opens the same group more than once, the options from the first call apply.
 /// </summary>
 public record ReplicationOptions
 {
@@ -25,8 +25,8 @@ public record ReplicationOptions
     public GroupRole? Role { get; init; }
 
     /// <summary>
-    /// A shared secret that nodes must know to join. If null (the default), any node in the network that knows the name can join. It must not
-    /// be set for a group that has a <see cref="GroupKey"/> of its own.
+    /// A shared secret that nodes must know to join. If null (the default), any node in the network that knows the name can join. Do not
+    /// set this option for a group that is joined with an explicit <see cref="GroupKey"/>.
     /// </summary>
     [AffectsGroupId]
     public UniqueId? Secret { get; init; }
@@ -50,8 +50,9 @@ public record ReplicationOptions
     public bool AllowBootstrap { get; init; } = true;
 
     /// <summary>
-    /// Whether this node may start the group empty although its name already exists with a different definition, in the data directory or on
-    /// a peer. The default is false: the node suspends the group, fails its calls and reports the difference. The existing data is never changed.
+    /// Whether this node may start a new, empty group when a group with the same name but a different configuration already exists in the
+    /// data directory or on a peer. The default is false: the node suspends the group, fails calls to it and reports the difference. The
+    /// existing data is never changed.
     /// </summary>
     public bool AllowEmptyStart { get; init; }
 
@@ -65,8 +66,8 @@ public record ReplicationOptions
     public TimeSpan? ElectionTimeout { get; init; }
 
     /// <summary>
-    /// How long a voter that is shutting down, and has no standby, stays for members that would otherwise lose their quorum. The node's
-    /// shutdown timeout also limits it. If null (the default), the voter leaves without waiting for them.
+    /// How long a voter delays its shutdown when no standby member can replace it and the remaining members would lose their quorum. The
+    /// delay is also limited by the node's shutdown timeout. If null (the default), the voter does not delay its shutdown for this reason.
     /// </summary>
     public TimeSpan? QuorumHoldTime { get; init; }
 
@@ -79,15 +80,18 @@ public record ReplicationOptions
 
     internal Uncompared<bool> HasExplicitSafety { get; private init; }
 
-    /// <summary>The advice for a definition conflict, where <see cref="AllowEmptyStart"/> does not apply. Null selects the default advice.</summary>
+    /// <summary>
+    /// The fix to suggest in the error message for a configuration conflict, in cases where <see cref="AllowEmptyStart"/> does not apply.
+    /// Null selects the default text.
+    /// </summary>
     internal string? ConflictFix { get; init; }
 
     /// <summary>For tests and the simulation: the member neither sends nor reads .NET extensions, like a Rust node.</summary>
     internal bool IsPlain { get; init; }
 
     /// <summary>
-    /// Whether the record has a nullable <see cref="Safety"/> of its own. .NET's configuration binder also writes the hidden property's value
-    /// back, which must not count as a choice.
+    /// Whether a derived record hides <see cref="Safety"/> with a nullable property. The .NET configuration binder reads the hidden
+    /// property and assigns the same value back. That assignment must not be treated as an explicit setting.
     /// </summary>
     private protected virtual bool HidesSafety => false;
 

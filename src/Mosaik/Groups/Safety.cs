@@ -6,8 +6,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// The safety mode of a group: whether it gives up consistency or availability when members are unreachable. A group's id is derived from
-/// the mode that it was bootstrapped with. The numbers of <see cref="Majority(int)"/> can change later.
+/// The safety mode of a group: whether the group gives up consistency or availability when members are unreachable. A group's id is derived
+/// from the mode that the group was bootstrapped with. The voter and member counts of <see cref="Majority(int)"/> can still be changed
+/// later.
 /// </summary>
 public abstract record Safety
 {
@@ -44,14 +45,13 @@ public abstract record Safety
     public static Safety Majority(int size) => new MajorityProfile(size, null);
 
     /// <summary>
-    /// Creates a <see cref="Majority(int)"/> mode for a first start with many members. The group is bootstrapped when
-    /// more than half of <paramref name="members"/>, and at least <paramref name="size"/>, have opened it. This rules
-    /// out two separate groups even if the members start in a partitioned network.
+    /// Creates a <see cref="Majority(int)"/> mode for deployments that start with many more members than voters. The group is bootstrapped
+    /// when more than half of <paramref name="members"/>, and at least <paramref name="size"/>, have opened it. This prevents two separate
+    /// groups from forming even if the network is partitioned at startup.
     /// </summary>
     /// <param name="size">The number of voters; at least 1.</param>
     /// <param name="members">
-    /// The maximum number of members that can be voters and run at the same time. It must be at least
-    /// <paramref name="size"/>.
+    /// The maximum number of voter-eligible members that run at the same time. It must be at least <paramref name="size"/>.
     /// </param>
     /// <returns>The safety mode.</returns>
     public static Safety Majority(int size, int members) => new MajorityProfile(size, members);
@@ -64,10 +64,16 @@ public abstract record Safety
     /// <returns>The safety mode.</returns>
     public static Safety Strict(params IEnumerable<PeerId> voters) => new StrictProfile([.. voters]);
 
-    /// <summary>The mode with this many voters and members; zero voters mean <see cref="Available"/>, and zero members the default.</summary>
+    /// <summary>
+    /// Returns the mode for the given counts. If <paramref name="voters"/> is 0, the mode is <see cref="Available"/>. If
+    /// <paramref name="members"/> is 0, the default member limit applies.
+    /// </summary>
     internal static Safety Of(int voters, int members) => voters == 0 ? Available : new MajorityProfile(voters, members == 0 ? null : members);
 
-    /// <summary>Reads a <see cref="Text"/>; null for <see cref="Strict"/> and for anything else.</summary>
+    /// <summary>
+    /// Parses the format of <see cref="Text"/>. Returns null for invalid text and for <see cref="Strict"/>, which this method does not
+    /// support.
+    /// </summary>
     internal static Safety? TryParse(string text) => text.Split(':') switch
     {
         ["Available"] => Available,

@@ -8,9 +8,8 @@ namespace Mosaik.Groups;
 /// compacted, and only recent entries are retained for members that were briefly disconnected.
 /// </summary>
 /// <remarks>
-/// The use of snapshots and the state machine's wire name are part of the group id, so all members must use this
-/// method. Rust nodes do not support it. When committed commands must be rolled back, the member loads the leader's
-/// state instead.
+/// The use of snapshots and the state machine's wire name are part of the group id, so all members must use this catch-up method. Rust
+/// nodes do not support it. A member whose committed commands must be rolled back loads the leader's snapshot instead of replaying the log.
 /// </remarks>
 public sealed record SnapshotSync : IStateSync
 {

@@ -9,13 +9,13 @@ public sealed record ConsumerGroupStatistics
     /// <summary>Gets the number of processes that have a worker in the group.</summary>
     public long Workers { get; init; }
 
-    /// <summary>Gets the number of jobs that are due, and wait for a worker or for their ordering key.</summary>
+    /// <summary>Gets the number of jobs that are due but are waiting for a worker, or for an earlier job with the same ordering key.</summary>
     public long Waiting { get; init; }
 
     /// <summary>Gets the number of jobs that are not yet due, including retries.</summary>
     public long Delayed { get; init; }
 
-    /// <summary>Gets the number of jobs that workers hold.</summary>
+    /// <summary>Gets the number of jobs that are currently assigned to workers.</summary>
     public long Running { get; init; }
 
     /// <summary>Gets the number of dead letters.</summary>

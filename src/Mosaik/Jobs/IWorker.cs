@@ -4,11 +4,14 @@ namespace Mosaik.Jobs;
 /// <typeparam name="T">The type of the jobs' payload.</typeparam>
 public interface IWorker<T>
 {
-    /// <summary>Processes a job. Returning completes the job, and throwing retries it. The method must tolerate a job that has run before.</summary>
+    /// <summary>
+    /// Processes a job. The job is completed if the method returns, and retried if the method throws. The same job may be delivered more
+    /// than once.
+    /// </summary>
     /// <param name="job">The job.</param>
     /// <param name="cancellationToken">
-    /// Is canceled when the worker stops, or when this process can no longer renew its lease. Throw to return an unfinished job to the
-    /// queue; a handler that returns normally has completed its job, even after a cancellation.
+    /// Canceled when the worker stops, or when this process can no longer renew its lease on its jobs. Throw an exception to return an
+    /// unfinished job to the queue. If the handler returns normally, the job is treated as completed, even after cancellation.
     /// </param>
     /// <returns>A task that represents the work.</returns>
     Task RunAsync(Job<T> job, CancellationToken cancellationToken);

@@ -32,17 +32,23 @@ public sealed class Job<T>
     /// <summary>Gets the job's <see cref="JobOptions.Key"/>, or null. The key of a recurring job is its name.</summary>
     public string? Key { get; init; }
 
-    /// <summary>Gets the number of this attempt, from 1. Exceptions and crashes increase it; a graceful shutdown does not.</summary>
+    /// <summary>
+    /// Gets the one-based number of this attempt. An exception or a crash increases the number; an interruption by a graceful shutdown does
+    /// not.
+    /// </summary>
     public int Attempt { get; init; } = 1;
 
     /// <summary>
-    /// Gets a number that increases with every delivery of any job in the queue. A store that rejects lower tokens is safe from a stalled
-    /// process that continues after its job was given to another worker.
+    /// Gets a fencing token that increases with every delivery of any job in the queue. An external store can reject tokens lower than the
+    /// highest token it has seen. This protects the store from a paused process that resumes after its job was reassigned to another
+    /// worker.
     /// </summary>
     public long FencingToken { get; init; }
 
-    /// <summary>Completes the job now, and waits until a quorum has recorded that. Most handlers simply return instead.</summary>
-    /// <returns>True if the result is recorded. False if this process has lost its lease, so that the job may run again.</returns>
+    /// <summary>
+    /// Completes the job immediately, and waits until a quorum has recorded the completion. Most handlers simply return instead.
+    /// </summary>
+    /// <returns>True if the result was recorded. False if this process has lost its lease, in which case the job may run again.</returns>
     /// <exception cref="InvalidOperationException">The job already has a result.</exception>
     public ValueTask<bool> CompleteAsync() => _execution?.SettleAsync(Outcome.Completed) ?? new(true);
 

@@ -26,10 +26,13 @@ public sealed class NetworkJobs
     /// <summary>Opens a work queue. The method returns immediately, and the queue's calls wait until it is online.</summary>
     /// <typeparam name="T">The type of the jobs' payload.</typeparam>
     /// <param name="name">The name of the queue, with up to 64 characters. No collection may have the same name.</param>
-    /// <param name="options">The options, or null for the defaults. If the queue is already open on this node, null selects its options.</param>
+    /// <param name="options">
+    /// The options. Null selects the existing options if the queue is already open on this node, and the defaults otherwise.
+    /// </param>
     /// <returns>A handle. Opening the queue again on the same node returns another handle to the same replica.</returns>
     /// <exception cref="MosaikConfigurationException">
-    /// An option is invalid, neither the node nor the options specify a quorum, or the queue is already open with another type or other options.
+    /// An option is invalid, no quorum is configured on the node or in the options, or the queue is already open with a different payload
+    /// type or different options.
     /// </exception>
     public WorkQueue<T> WorkQueue<T>(string name, WorkQueueOptions? options = null)
     {
@@ -40,7 +43,10 @@ public sealed class NetworkJobs
         return new WorkQueue<T>(_services, Open(new QueueIdentity(name, values.Format.WireName ?? _names.Resolve(typeof(T))), options, values));
     }
 
-    /// <summary>Adds a handle to a queue. The CLI does not know the payload type, and passes no codec.</summary>
+    /// <summary>
+    /// Opens a queue, or adds a handle if the queue is already open. <paramref name="values"/> is null for the CLI, which does not know the
+    /// payload type.
+    /// </summary>
     internal QueueInstance Open(QueueIdentity identity, WorkQueueOptions options, ValueCodec? values)
     {
         options.Validate();
@@ -59,8 +65,9 @@ public sealed class NetworkJobs
             return queue;
         }
 
-        // All handles share one session, so a consumer group that only a later handle lists would miss jobs. The group id covers the
-        // safety mode and the tickets, but only the name of the format.
+        // All handles share one session, which uses the first handle's options. A later handle must not list additional consumer groups,
+        // because those groups would miss jobs. The safety mode and the ticket validators need no check here, because they are part of the
+        // group id. The format does need a check, because the id includes only the format's name.
         void Share(QueueInstance queue)
         {
             var first = queue.Driver.Options;

@@ -12,7 +12,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs;
 
 /// <summary>
-/// A durable work queue with at-least-once delivery. Each consumer group receives every job, and the workers of a group compete for it.
+/// A durable work queue with at-least-once delivery. Each consumer group receives every job, and the workers within a group compete for the
+/// jobs.
 /// </summary>
 /// <remarks>The queue is a Raft group, and every node that opens it keeps the whole backlog in memory. The handle is thread-safe.</remarks>
 /// <typeparam name="T">The type of the jobs' payload.</typeparam>
@@ -33,7 +34,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <summary>Gets the name of the queue.</summary>
     public string Name => Driver.Name;
 
-    /// <summary>Gets awaitable conditions of the queue's group, such as <c>When.Online()</c>.</summary>
+    /// <summary>Gets awaitable conditions of the queue's Raft group, such as <c>When.Online()</c>.</summary>
     public GroupWhen When => Driver.Group.When;
 
     internal JobDriver Driver => _instance.Driver;
@@ -41,12 +42,12 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
     private JobDriver OpenDriver => Volatile.Read(ref _isDisposed) == 0 ? Driver : throw new ObjectDisposedException($"Work queue \"{Name}\"");
 
     /// <summary>Enqueues a job. The task completes when a quorum has stored it. A failover never duplicates the job.</summary>
-    /// <remarks>The calls of one node are enqueued in order, and concurrent calls share a consensus round trip.</remarks>
+    /// <remarks>Jobs from one node are enqueued in call order, and concurrent calls are batched into one consensus round trip.</remarks>
     /// <param name="value">The payload, which is limited to 1 MiB when serialized.</param>
     /// <param name="options">The id, ordering key and delay of the job, or null for none.</param>
     /// <param name="cancellationToken">Cancels the wait. The job may still be enqueued.</param>
     /// <returns>False if the job was not enqueued because its <see cref="JobOptions.Id"/> is a duplicate.</returns>
-    /// <exception cref="WorkQueueFullException">The queue had no room within <see cref="WorkQueueOptions.WriteTimeout"/>.</exception>
+    /// <exception cref="WorkQueueFullException">The queue remained full for the whole <see cref="WorkQueueOptions.WriteTimeout"/>.</exception>
     /// <exception cref="GroupOfflineException">The queue had no quorum within that time. <c>Outcome</c> says whether the job may still be enqueued.</exception>
     /// <exception cref="DatumEncodingException">The payload cannot be serialized.</exception>
     /// <exception cref="DatumTooLargeException">The payload is too large.</exception>
@@ -114,7 +115,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
         return Array.ConvertAll(Driver.Read(table => JobReports.Dead(table, consumerGroup, limit)), row => new DeadLetter<T>(row, _values));
     }
 
-    /// <summary>Moves a dead letter to the end of its consumer group's backlog, and resets its attempts.</summary>
+    /// <summary>Moves a dead letter to the end of its consumer group's backlog, and resets the job's attempt count.</summary>
     /// <param name="deadLetter">A result of <see cref="GetDeadLetters"/>.</param>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
     /// <returns>False if the job is no longer a dead letter.</returns>
@@ -128,7 +129,9 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
         OperateAsync(Verb.Remove, deadLetter, cancellationToken);
 
     /// <summary>Deletes a consumer group with its backlog and its dead letters.</summary>
-    /// <param name="consumerGroup">The name of the group. A node that lists it in <see cref="WorkQueueOptions.ConsumerGroups"/> creates it again.</param>
+    /// <param name="consumerGroup">
+    /// The name of the consumer group. The group is recreated if any node still lists it in <see cref="WorkQueueOptions.ConsumerGroups"/>.
+    /// </param>
     /// <param name="cancellationToken">Cancels the wait. The call may still take effect.</param>
     /// <returns>False if the group does not exist.</returns>
     /// <exception cref="InvalidOperationException">The group still has workers.</exception>
@@ -141,7 +144,8 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Stops the workers of this handle, and waits up to five seconds for them to return their jobs. The node's last handle then leaves the queue.
+    /// Stops the workers started by this handle, and waits up to five seconds for them to return their jobs to the queue. If this is the
+    /// node's last handle, the node then leaves the queue's Raft group.
     /// </summary>
     /// <returns>A task that completes when the handle is closed.</returns>
     public ValueTask DisposeAsync()
@@ -155,7 +159,9 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    /// <summary>Enqueues a recurring job until it is canceled. Its name is its ordering key, so that its runs never overlap.</summary>
+    /// <summary>
+    /// Enqueues a job on a schedule until the token is canceled. The name is used as the ordering key, so that runs never overlap.
+    /// </summary>
     internal Task RecurAsync(
         string name, string definition, Func<DateTimeOffset, DateTimeOffset?> nextAfter, Func<DateTimeOffset, T> valueOf, CancellationToken cancellationToken) =>
         new RecurringJob(Driver, name, JobText.Shorten(definition, JobLimits.TextLength), nextAfter, at => JobBody.Encode(Encode(valueOf(at)), key: name))

@@ -3,7 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Jobs;
 
-/// <summary>A job was not enqueued, because the queue had no room for it within <see cref="WorkQueueOptions.WriteTimeout"/>.</summary>
+/// <summary>
+/// Thrown when a job was not enqueued because the queue remained full for the whole <see cref="WorkQueueOptions.WriteTimeout"/>.
+/// </summary>
 public sealed class WorkQueueFullException : MosaikException
 {
     internal WorkQueueFullException(string queue, WorkQueueStatistics statistics)

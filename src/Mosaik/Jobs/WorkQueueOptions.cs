@@ -6,18 +6,21 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Jobs;
 
-/// <summary>The options of a work queue on one node. Only those that are marked with <see cref="AffectsGroupIdAttribute"/> must match on all nodes.</summary>
+/// <summary>
+/// The options of a work queue on one node. Only the options marked with <see cref="AffectsGroupIdAttribute"/> must match on all nodes.
+/// </summary>
 public sealed record WorkQueueOptions : ReplicationOptions
 {
     /// <summary>
-    /// The size of the queue at which this node's enqueue calls wait, and then fail. It includes a copy of each job for each consumer
-    /// group, dead letters and remembered ids. The default is 256 MiB. It is capped at three quarters of the node's memory quota.
+    /// The maximum size of the queue in bytes. When the queue is full, enqueue calls on this node wait, and fail after
+    /// <see cref="WriteTimeout"/>. Each job is counted once per consumer group; dead letters and deduplication ids are counted too. The
+    /// default is 256 MiB. The value is capped at three quarters of the node's memory quota.
     /// </summary>
     public long MaxBytes { get; init; } = 256L * 1024 * 1024;
 
     /// <summary>
-    /// The consumer groups that this node creates before it enqueues, so that they miss no job before their first worker starts. The default
-    /// is none.
+    /// The consumer groups that this node creates before it enqueues a job. Listing a group ensures that the group also receives the jobs
+    /// enqueued before its first worker starts. The default is an empty list.
     /// </summary>
     public IReadOnlyList<string> ConsumerGroups { get; init; } = [];
 
@@ -25,17 +28,17 @@ public sealed record WorkQueueOptions : ReplicationOptions
     public TimeSpan DeduplicationWindow { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// How long this process keeps its jobs after it has crashed or become unreachable. The lease is renewed automatically, and does not
-    /// limit how long a job runs. The default is 10 s.
+    /// How long jobs remain assigned to this process after the process has crashed or become unreachable. The lease is renewed
+    /// automatically, and does not limit how long a job can run. The default is 10 s.
     /// </summary>
     public TimeSpan Lease { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long a call waits for a quorum, or for room in a full queue. The default is 15 s.</summary>
+    /// <summary>How long a call waits for a quorum, or for space in a full queue. The default is 15 s.</summary>
     public TimeSpan WriteTimeout { get; init; } = RetrySettings.DefaultTimeout;
 
     /// <summary>
-    /// The serialization format of payloads. If null (the default), the queue uses JSON, or <see cref="NetworkOptions.Format"/> if that is
-    /// not postcard.
+    /// The serialization format of payloads. If null (the default), the queue uses <see cref="NetworkOptions.Format"/>, except that it uses
+    /// JSON when the node's format is Postcard.
     /// </summary>
     [AffectsGroupId]
     public DatumFormat? Format { get; init; }

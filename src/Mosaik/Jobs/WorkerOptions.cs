@@ -7,7 +7,7 @@ namespace Mosaik.Jobs;
 public sealed record WorkerOptions
 {
     /// <summary>
-    /// The consumer group of the worker. Each group receives every job, and the workers of one group compete for it. The default is
+    /// The consumer group of the worker. Each group receives every job, and the workers within a group compete for the jobs. The default is
     /// <c>default</c>.
     /// </summary>
     public string ConsumerGroup { get; init; } = "default";
@@ -15,16 +15,21 @@ public sealed record WorkerOptions
     /// <summary>The maximum number of jobs that the worker runs concurrently on this node, up to 1,024. The default is 1.</summary>
     public int Concurrency { get; init; } = 1;
 
-    /// <summary>The number of the attempt whose exception makes a job a dead letter. The default is 10.</summary>
+    /// <summary>
+    /// The maximum number of attempts. If the handler throws on the last attempt, the job becomes a dead letter. The default is 10.
+    /// </summary>
     public int MaxAttempts { get; init; } = 10;
 
     /// <summary>
-    /// How often a process may crash or lose its lease while it holds a job before that job becomes a dead letter. The default is 4. The
-    /// minimum is 3, because the job that causes the crashes is separated from the others only after the second one.
+    /// A job becomes a dead letter after it has been interrupted this many times by a process crash or a lost lease. The default is 4. The
+    /// minimum is 3, because the queue starts to isolate the job that causes the crashes only after the second crash.
     /// </summary>
     public int MaxCrashes { get; init; } = 4;
 
-    /// <summary>The delay before the first retry. It doubles with each attempt, minus up to 20% of jitter. The default is 1 s.</summary>
+    /// <summary>
+    /// The delay before the first retry. The delay doubles with each attempt, and random jitter reduces it by up to 20%. The default is 1
+    /// s.
+    /// </summary>
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>The longest delay before a retry. The default is 1 hour.</summary>

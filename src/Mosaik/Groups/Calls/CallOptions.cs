@@ -3,7 +3,9 @@ using Mosaik.Groups.Protocol.Calls;
 namespace Mosaik.Groups;
 
 /// <summary>Makes a group call wait for a leader and retry across leader changes, instead of failing with <see cref="GroupOfflineException"/>.</summary>
-/// <remarks>Retried commands of one node keep their order: while one waits for a leader, the later ones wait too.</remarks>
+/// <remarks>
+/// Retries preserve the order of a node's commands: while a command waits for a leader, later commands from the same node also wait.
+/// </remarks>
 public sealed record CallOptions
 {
     /// <summary>

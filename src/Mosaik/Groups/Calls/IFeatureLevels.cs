@@ -1,14 +1,18 @@
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Lets a built-in state machine gain commands, behavior or snapshot content that earlier releases would misread
-/// (docs/protocol/groups.md#feature-levels). Its default command codec rejects appended fields instead of skipping them.
+/// Versions a built-in state machine, so that a release can add commands, behavior or snapshot content that earlier releases would misread.
+/// Each such change gets a new feature level (docs/protocol/groups.md#feature-levels). For a state machine that implements this interface,
+/// the default command codec rejects unknown trailing fields instead of skipping them.
 /// </summary>
 internal interface IFeatureLevels<in TCommand>
 {
     /// <summary>The highest level that this release supports, from 1 to 255. The release must support all lower levels too.</summary>
     int MaxFeatureLevel { get; }
 
-    /// <summary>The level that a command needs. Until it is active, the command fails with <see cref="OfflineReason.UpgradePending"/>.</summary>
+    /// <summary>
+    /// Returns the feature level that a command requires. Until the group has activated that level, the command fails with
+    /// <see cref="OfflineReason.UpgradePending"/>.
+    /// </summary>
     int GetFeatureLevel(TCommand command) => 1;
 }

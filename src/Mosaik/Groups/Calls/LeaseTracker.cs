@@ -1,15 +1,15 @@
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Tracks leases that are stored in a state machine, without comparing the clocks of two nodes. It tells this process when to renew its own
-/// lease and until when to rely on it, and when to propose the expiration of other leases.
+/// Tracks leases that are stored in a state machine, without comparing the clocks of different nodes. The tracker computes when this
+/// process must renew its own lease, how long that lease remains valid, and when to propose that other leases expire.
 /// </summary>
 /// <remarks>
-/// <para>A renewal is a command with a session id, the holder's monotonic time and the duration. The holder relies on its lease for four
-/// fifths of the duration from the moment it <i>sent</i> the last applied renewal. Other members wait for the whole duration from the moment
-/// they <i>applied</i> it, and then propose an expiration that names that renewal. The state machine must ignore the proposal if a later
-/// renewal has been applied.</para>
-/// <para>All times are from this process's monotonic clock, and start at zero. The class is not thread-safe.</para>
+/// <para>A renewal is a command that contains a session id, the holder's monotonic timestamp and the lease duration. Once a renewal is
+/// applied, the holder treats its lease as valid for 80% of the duration, measured from when it <i>sent</i> the renewal. Other members wait
+/// for the full duration, measured from when they <i>applied</i> the renewal, and then propose an expiration command that contains the
+/// renewal's timestamp. The state machine must ignore that command if a later renewal has been applied.</para> <para>Unless stated
+/// otherwise, times are from this process's monotonic clock, which starts at zero. The class is not thread-safe.</para>
 /// </remarks>
 /// <param name="session">The id of this process's session, which must be different after each restart.</param>
 /// <param name="duration">The duration of this process's lease.</param>
@@ -23,13 +23,19 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
     /// <summary>Gets the time at which this process must stop the work that its lease protects.</summary>
     public TimeSpan ValidUntil => _lastRenewal + (duration * 0.8);
 
-    /// <summary>Gets the time until which enough of the lease remains to start new work: half of the duration.</summary>
+    /// <summary>
+    /// Gets the latest time at which enough of the lease remains to start new work. This is half the lease duration after the last renewal.
+    /// </summary>
     public TimeSpan FreshUntil => _lastRenewal + (duration / 2);
 
-    /// <summary>Gets the time at which this process should send its next renewal: after a tenth of the duration.</summary>
+    /// <summary>
+    /// Gets the time at which this process should send its next renewal. This is one tenth of the lease duration after the last renewal.
+    /// </summary>
     public TimeSpan RenewAt => _lastRenewal + (duration / 10);
 
-    /// <summary>Gets the earliest time at which <see cref="GetExpired"/> returns a lease, or <see cref="TimeSpan.MaxValue"/>.</summary>
+    /// <summary>
+    /// Gets the earliest time at which <see cref="GetExpired"/> returns a lease, or <see cref="TimeSpan.MaxValue"/> if no lease is tracked.
+    /// </summary>
     public TimeSpan NextExpiration
     {
         get
@@ -41,17 +47,19 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
         }
     }
 
-    /// <summary>Records a renewal that the state machine has applied or loaded from a snapshot. A repeated renewal extends nothing.</summary>
+    /// <summary>
+    /// Records a renewal that the state machine has applied or loaded from a snapshot. A duplicate renewal does not extend the lease.
+    /// </summary>
     /// <param name="holder">The session that holds the lease.</param>
-    /// <param name="renewal">The latest time that the holder has sent, by its own clock.</param>
-    /// <param name="length">The duration of its lease. At most one day counts.</param>
+    /// <param name="renewal">The timestamp of the holder's latest renewal, from the holder's clock.</param>
+    /// <param name="length">The duration of the holder's lease. Values above one day are treated as one day.</param>
     /// <param name="now">The current time.</param>
     public void OnRenewed(ulong holder, TimeSpan renewal, TimeSpan length, TimeSpan now)
     {
         if (holder == session && renewal > _lastRenewal)
             _lastRenewal = renewal;
 
-        // This process also expires its own session, which may own requests that it has already given up.
+        // Track the local session's expiration too, because the state machine may still contain requests that this process has abandoned.
         if (!_leases.TryGetValue(holder, out var known) || known.Renewal != renewal)
             _leases[holder] = (renewal, now + (length < MaxDuration ? length : MaxDuration));
     }
@@ -60,12 +68,12 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
     /// <param name="holder">The session that held the lease.</param>
     public void Remove(ulong holder) => _leases.Remove(holder);
 
-    /// <summary>Stops tracking all leases, before those of a snapshot are recorded.</summary>
+    /// <summary>Stops tracking all leases. Call this method before recording the leases from a snapshot.</summary>
     public void Clear() => _leases.Clear();
 
     /// <summary>Returns the leases whose expiration this process should propose, ordered by session.</summary>
     /// <param name="now">The current time.</param>
-    /// <returns>Each holder, and the renewal that the proposal must name.</returns>
+    /// <returns>For each expired lease, the holder and the renewal timestamp to include in the expiration command.</returns>
     public IEnumerable<(ulong Holder, TimeSpan Renewal)> GetExpired(TimeSpan now) =>
         _leases.Where(lease => lease.Value.ExpiresAt <= now).Select(static lease => (lease.Key, lease.Value.Renewal));
 }

@@ -8,12 +8,12 @@ namespace Mosaik.Groups.Driver;
 /// its own group.
 /// </summary>
 /// <remarks>
-/// The group's loop calls <see cref="Begin"/> and <see cref="End"/>, and a timer checks whether <see cref="Limit"/> has passed between
-/// them.
+/// The group's event loop calls <see cref="Begin"/> and <see cref="End"/> around each batch. A timer logs the batch if it is still running
+/// after <see cref="Limit"/>.
 /// </remarks>
 internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId group) : IDisposable
 {
-    /// <summary>How long applying may take before it is logged.</summary>
+    /// <summary>A batch that takes longer than this to apply is logged.</summary>
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();

@@ -24,7 +24,8 @@ internal sealed class CatalogChanges
     }
 
     /// <summary>
-    /// Returns the changed peers in ascending order and clears the set. Returns false if there was no update; an update may have no peers.
+    /// Returns the changed peers in ascending order and clears the set. Returns false if there was no update. The array may be empty even
+    /// if there was an update.
     /// </summary>
     public bool TryTake([NotNullWhen(true)] out PeerId[]? peers)
     {

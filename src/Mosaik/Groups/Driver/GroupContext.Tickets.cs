@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-// Ticket validation.
+// Validates tickets, the credentials that a node publishes in its peer entry.
 internal sealed partial class GroupContext
 {
     /// <summary>

@@ -22,22 +22,30 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public GroupDefinition Definition { get; } = definition;
 
-    /// <summary>The id of the group that the node has joined. It differs from the definition's if the group exists with other voter counts.</summary>
+    /// <summary>
+    /// The id of the group that the node has joined. It differs from the configured id in <see cref="Definition"/> if the group was
+    /// bootstrapped with a different voter count.
+    /// </summary>
     public GroupId GroupId => Volatile.Read(ref _joined).Id;
 
-    /// <summary>The safety mode that the group was bootstrapped with. <see cref="Options"/> has the configured one.</summary>
+    /// <summary>The safety mode that the group was bootstrapped with. It may differ from the configured mode in <see cref="Options"/>.</summary>
     public Safety Safety => Volatile.Read(ref _joined).Safety;
 
-    /// <summary>Whether the group has a quorum because <c>Replicas</c> is set. All such groups run on the same nodes.</summary>
+    /// <summary>Whether the group's quorum is derived from the <c>Replicas</c> setting. All such groups run on the same nodes.</summary>
     public bool FollowsReplicas => RequiresQuorum && Options.Safety == Node.DefaultSafety;
 
-    /// <summary>Whether the group is suspended on this node and therefore creates no bonds. Only the group's loop uses it.</summary>
+    /// <summary>
+    /// Whether the group is suspended on this node and therefore creates no bonds (connections to other members). Used only on the group's
+    /// event loop.
+    /// </summary>
     public bool IsSuspended { get; set; }
 
-    /// <summary>The identity of a hosted group, derived from its name and signature; otherwise null.</summary>
+    /// <summary>
+    /// For a group registered with the .NET host, an id derived from the group's name and state machine signature; otherwise null.
+    /// </summary>
     public UniqueId? Identity { get; init; }
 
-    /// <summary>The content of the file <c>group</c> in its directory.</summary>
+    /// <summary>The contents of the metadata file (named <c>group</c>) in the group's directory.</summary>
     public GroupFile Metadata => new(Label, Safety.Text, $"{Key.Secret.Hashed().Derive("folder")}")
     {
         Name = Options.Collection is { } collection ? collection.Name : Options.Name,
@@ -45,7 +53,10 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
         Identity = Identity?.ToString(null, null),
     };
 
-    /// <summary>Compares the group's types with those of its directory and its peers; null if they are not checked. Set before the loop starts.</summary>
+    /// <summary>
+    /// Checks that the group's serialized types are compatible with the data on disk and with the peers' types. Null if types are not
+    /// checked. Set before the loop starts.
+    /// </summary>
     public LayoutGuard? Layouts { get; set; }
 
     public GroupOptions Options { get; } = options;
@@ -54,10 +65,15 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public GroupLoop Loop { get; } = new(node.Scheduler, node.TimeProvider);
 
-    /// <summary>Identifies this member's Raft state. It is random for each join, unless it is restored from disk.</summary>
+    /// <summary>
+    /// Identifies this instance of the member's Raft state (votes and log). Each join generates a random value, unless the state is
+    /// restored from disk.
+    /// </summary>
     public Incarnation Incarnation { get; private set; } = Incarnation.Random(node.Random);
 
-    /// <summary>A random id for this join if <see cref="Incarnation"/> is persisted; otherwise null.</summary>
+    /// <summary>
+    /// A random id that distinguishes restarts with the same persisted <see cref="Incarnation"/>. Null if the incarnation is not persisted.
+    /// </summary>
     public Incarnation? StartId { get; private set; }
 
     /// <summary>A description of the group for operators who inspect its directory.</summary>
@@ -69,7 +85,10 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>A callback that runs on the loop before the state machine is first used.</summary>
     public Action? Prepare { get; set; }
 
-    /// <summary>Created at this node's first conditional write to a collection with a quorum. Only the group's loop uses it.</summary>
+    /// <summary>
+    /// The replies to recently applied commands. Null until this node's first conditional write to a quorum-based collection. Used only on
+    /// the group's loop.
+    /// </summary>
     public RecentReplies? RecentReplies { get; set; }
 
     public ApplyWatchdog ApplyWatchdog { get; } = new(node.TimeProvider, node.Logger, definition.Id);
@@ -111,7 +130,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
         Metrics.MoveTo(id);
     }
 
-    /// <summary>Creates a new incarnation, because the next Raft core does not retain the votes and log of the previous one.</summary>
+    /// <summary>Creates a new incarnation, because the next Raft core does not inherit the previous core's votes and log.</summary>
     public void ResetIncarnation() => (StartId, Incarnation) = (null, Incarnation.Random(Random));
 
     /// <summary>Adopts the incarnation that is stored on disk. It must be called before any bond exists.</summary>

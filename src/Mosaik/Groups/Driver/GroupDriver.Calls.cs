@@ -19,7 +19,10 @@ internal sealed partial class GroupDriver
         }
     }
 
-    /// <summary>The last entry in common with the leader, if this node has diverged and its state machine could not be rebuilt.</summary>
+    /// <summary>
+    /// If this node's log has diverged and the state machine could not be rebuilt, the last log entry that matches the leader's log;
+    /// otherwise null.
+    /// </summary>
     public LogCursor? DivergedAt
     {
         get
@@ -34,14 +37,16 @@ internal sealed partial class GroupDriver
     /// <inheritdoc cref="Protocol.Raft.RaftCore.RequestLevel"/>
     public LevelObstacle? RequestLevel(int level) => IsStalled || _context.IsSuspended ? null : _core.RequestLevel(level, _context.Now, _batches.Current);
 
-    /// <summary>Starts a strong query.</summary>
+    /// <summary>Starts a strong query (leader read).</summary>
     public void SubmitQuery(StrongQueryCall call)
     {
         _calls.Open(call);
         _core.Query(call, call.Query, isStrong: true, _context.Now, _batches.Current);
     }
 
-    /// <summary>Holds back a weak query if the node does not have the group's state yet, and returns whether it did.</summary>
+    /// <summary>
+    /// Defers a weak query (local read) if the node has not received the group's state yet. Returns true if the query was deferred.
+    /// </summary>
     public bool TryDeferQuery(GroupCall query)
     {
         if (_context.Options.AnswersBeforeOnline || Status.Current.HasState)
@@ -52,10 +57,13 @@ internal sealed partial class GroupDriver
 
     public GroupContext Context => _context;
 
-    /// <summary>Whether the state machine has the leader's state in the current step.</summary>
+    /// <summary>Whether the local state machine is currently caught up with the leader.</summary>
     public bool IsOnline => _core.Online;
 
-    /// <summary>Whether the log contains the original entry from which a re-execution id was derived.</summary>
+    /// <summary>
+    /// Returns whether the log contains the original entry of a re-executed command. <paramref name="id"/> is the deduplication id that was
+    /// derived from that entry's log position.
+    /// </summary>
     public bool HasOriginalOf(UniqueId id)
     {
         Invariant.Holds(_loop.IsCurrent);

@@ -4,7 +4,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-// Drives the HistoryGate of a group with a quorum, and carries out an operator's decisions (docs/protocol/histories.md).
+// Handles the histories of a quorum-based group (docs/protocol/histories.md). A history is one Raft log: each bootstrap, restore or
+// recovery starts a new history, and histories are never merged. The HistoryGate isolates members with different histories. This file
+// drives the gate and executes the operator commands that recover a group or choose a history.
 internal sealed partial class GroupDriver
 {
     private HistoryGate? Gate => _membership.Gate;
@@ -30,7 +32,7 @@ internal sealed partial class GroupDriver
         var refusal = "it has no quorum setting, or is stopping or suspended on this node";
         await _loop.InvokeAsync(() =>
         {
-            // A suspended member has no bonds, so it cannot tell whether a quorum exists.
+            // A suspended member is not connected to the other members, so it cannot determine whether a quorum exists.
             if (Gate is { } gate && !_context.IsSuspended && !_shutdown.IsLeaving && _core.Status.IsAuthorized)
                 refusal = decide(gate);
             return true;
@@ -38,7 +40,10 @@ internal sealed partial class GroupDriver
         return refusal;
     }
 
-    /// <summary>Runs between the core's flush and the journal, so that the directory has the history before it has the entries.</summary>
+    /// <summary>
+    /// Updates the history metadata. Runs after the Raft core is flushed and before the journal is written, so that the metadata reaches
+    /// the disk before the history's log entries.
+    /// </summary>
     private void UpdateHistory()
     {
         if (Gate is not { } gate)
@@ -52,8 +57,8 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>
-    /// Resets the state machine after its history has yielded to another. The reset is deferred until the restart, because closing the
-    /// previous journal may need a snapshot.
+    /// Resets the state machine after the local history has been replaced by another history. The reset is deferred until the member
+    /// restarts, because closing the previous journal may require a snapshot of the old state.
     /// </summary>
     /// <exception cref="GroupDivergedException">The state machine cannot be reset, so the process has to restart.</exception>
     private void DiscardState(HistoryYield yield)

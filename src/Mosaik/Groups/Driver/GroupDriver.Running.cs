@@ -7,8 +7,9 @@ using Mosaik.Groups.Quotas.Driver;
 
 namespace Mosaik.Groups.Driver;
 
-// The loop's lifecycle: it starts a member (a Raft core with its directory), runs its steps, and persists pending writes. GroupMembership
-// decides when the member must be replaced, which is rare.
+// The lifecycle of the group's event loop. The loop starts a member (a Raft core together with its storage directory), runs steps (loop
+// iterations) until the member stops, and then persists the pending writes. In rare cases GroupMembership requests a new member, and the
+// cycle repeats.
 internal sealed partial class GroupDriver
 {
     /// <summary>The member's disk statistics, or null if it has no directory.</summary>
@@ -18,7 +19,7 @@ internal sealed partial class GroupDriver
 
     private JournalDriver? Journal => _membership.Journal;
 
-    /// <summary>Whether the group accepts no input until the disk has caught up.</summary>
+    /// <summary>Whether input processing is paused until pending disk writes complete.</summary>
     private bool IsStalled => Journal is { Outage: null } journal && (_awaitsSync || journal.IsBacklogged);
 
     private async Task RunAsync()
@@ -39,7 +40,7 @@ internal sealed partial class GroupDriver
         }
         catch (DiskHangsException) when (_shutdown.IsLeaving)
         {
-            // Closing the directory logs the hung disk.
+            // CloseAsync below logs that the disk is unresponsive.
         }
         catch (Exception error)
         {
@@ -86,7 +87,7 @@ internal sealed partial class GroupDriver
             _membership.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _parts.Log, _parts.Machine, opened?.History) : null;
             Gate?.Refresh(_context.Now, _batches.Current);
 
-            // A node does not participate until its own tickets have been validated.
+            // A node does not participate until its own tickets (credentials) have been validated.
             if (_context.Options.Tickets.Count > 0)
                 _core.SetAuthorized(isAuthorized: false, _context.Now, _batches.Current);
             UpdateQuota();
@@ -95,7 +96,8 @@ internal sealed partial class GroupDriver
         }
         catch (IOException error) when (error is not EndOfStreamException && Journal is { } journal)
         {
-            // The replay reads the disk. An EndOfStreamException comes from a state machine that parses its snapshot.
+            // Report I/O errors during log replay as storage errors. EndOfStreamException is excluded, because it comes from the state
+            // machine's snapshot parser rather than from the disk.
             throw journal.ToStorageException(error);
         }
         finally
@@ -104,7 +106,10 @@ internal sealed partial class GroupDriver
         }
     }
 
-    /// <summary>Runs before a step's effects are carried out, because a suspended or replaced member must not send any of them.</summary>
+    /// <summary>
+    /// Suspends or retires the member if necessary. Runs before the step's messages are sent, because a suspended or retired member must
+    /// not send them.
+    /// </summary>
     private void EndMemberStep()
     {
         _membership.ApplyHistory();

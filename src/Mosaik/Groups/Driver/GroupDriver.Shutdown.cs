@@ -14,12 +14,15 @@ internal sealed partial class GroupDriver
 
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromMilliseconds(500);
 
-    // The last part of the vote handover timeout, during which the leader shrinks the voter set if there is no standby.
+    // A leaving voter waits for a standby member to replace it (the vote handover). During this final part of the handover timeout, the
+    // leader shrinks the voter set instead if no standby is available.
     private static readonly TimeSpan UrgentPeriod = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan StepDownTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>Leaves the group, whose id must already be withdrawn. A second call waits for the first.</summary>
+    /// <summary>
+    /// Leaves the group. The group id must already have been removed from the local peer entry. Later calls wait for the same operation.
+    /// </summary>
     /// <param name="isGraceful">Whether to hand over the vote and leadership, and to send a leave notification.</param>
     public Task StopAsync(bool isGraceful)
     {
@@ -29,8 +32,8 @@ internal sealed partial class GroupDriver
     }
 
     /// <summary>
-    /// The first step of a graceful leave: refuses new calls, completes those in flight, and waits until the group can do without this member's
-    /// vote. A second call waits for the first.
+    /// The first phase of a graceful leave. Rejects new calls, completes the calls in flight, and waits until the group no longer needs
+    /// this member's vote. Later calls wait for the same operation.
     /// </summary>
     /// <param name="timeout">The maximum time to wait for a standby voter.</param>
     public Task HandOverVoteAsync(TimeSpan timeout) => _shutdown.BeginVoteHandover(() => DrainAndWaitAsync(timeout));
@@ -57,10 +60,10 @@ internal sealed partial class GroupDriver
             using var deadline = new Deadline(_context.TimeProvider, DepartureTimeout, "Leaving a group");
             Task? departed = null;
             if (await _loop.InvokeAsync(() => (departed = _bonds.DepartAsync(deadline.Token)) is not null).ConfigureAwait(false))
-                await departed!.ConfigureAwait(false); // the function above has set it
+                await departed!.ConfigureAwait(false); // assigned by the callback above
         }
 
-        // The loop keeps running until the last bond has reported that it is closed.
+        // The loop keeps running until every bond (connection to another member) has reported that it is closed.
         await _loop.PostAsync(_bonds.Close).ConfigureAwait(false);
         await _bonds.WhenStoppedAsync().ConfigureAwait(false);
         _shutdown.StopLoop();
@@ -106,7 +109,9 @@ internal sealed partial class GroupDriver
         }
     }
 
-    /// <summary>Waits briefly for the calls in flight. Returns false if the loop has stopped or the state machine blocks it.</summary>
+    /// <summary>
+    /// Waits briefly for in-flight calls to complete. Returns false if the loop has stopped or is blocked by the state machine.
+    /// </summary>
     private async Task<bool> TryDrainAsync(CancellationToken cancellationToken)
     {
         Completion? drained = null;
@@ -120,15 +125,15 @@ internal sealed partial class GroupDriver
         }
         catch (OperationCanceledException)
         {
-            // Calls that are still in flight may complete until the group stops, and fail otherwise.
+            // The remaining calls can still complete before the group stops. Any call that is pending when the group stops will fail.
         }
 
         return drained is not null;
     }
 
     /// <summary>
-    /// Transfers leadership if this node is the leader. It then waits, because the successor may need this node's vote, which requires an
-    /// fsync in Majority.
+    /// Transfers leadership if this node is the leader, and waits for the election because the successor may need this node's vote.
+    /// Quorum-based groups wait longer, because a vote requires an fsync there.
     /// </summary>
     private Task TransferLeadershipAsync() => TransferLeadershipAsync(_context.RequiresQuorum ? StepDownTimeout : TransferTimeout);
 
@@ -144,11 +149,12 @@ internal sealed partial class GroupDriver
         }
         catch (Exception error) when (error is OperationCanceledException or MosaikException)
         {
-            // No member took over in time, or the group has stopped. The others elect a leader when they detect that this one is gone.
+            // No member took over in time, or the group has stopped. The remaining members elect a leader when they detect that this node
+            // has left.
         }
     }
 
-    /// <summary>Closes the queues and the bonds after the loop's last step.</summary>
+    /// <summary>Closes the queues and the bonds after the loop's last iteration.</summary>
     private void Terminate(Exception? cause)
     {
         _loop.Enter();
@@ -158,7 +164,7 @@ internal sealed partial class GroupDriver
             _loop.Close();
             _bonds.Close();
 
-            // The state machine may have failed during a rebuild. The rollbacks before that failure are still published.
+            // Publish pending rollback notifications, even if the state machine failed while it was being rebuilt after the rollback.
             _publisher.Publish(_batches.Current.Divergences);
         }
         finally

@@ -18,12 +18,16 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>The event loop of one group. It owns the <see cref="RaftCore"/>, the bonds and all other state of the group.</summary>
+/// <summary>
+/// The event loop of one Raft group. It owns the <see cref="RaftCore"/>, the bonds (connections to other members) and all other state of
+/// the group.
+/// </summary>
 /// <remarks>
-/// <para>Each step handles a bounded amount of every kind of input: posted work, catalog changes, the messages of each bond, and calls. It then runs
-/// the timers, flushes the core once, passes the write request to the journal, and carries out the effects (<see cref="ApplyEffects"/>). The loop never
-/// waits for a peer, and runs user code only to apply commands and answer queries.</para>
-/// <para>A failure stops only this group. The loop keeps running until all bonds are closed, because they report to it.</para>
+/// <para>Each iteration of the loop, called a step, handles a bounded amount of every kind of input: posted work, peer catalog changes,
+/// received messages, and application calls. The step then runs the timers, flushes the Raft core once, passes pending writes to the
+/// on-disk journal, and applies the core's output, called effects (<see cref="ApplyEffects"/>). The loop never waits for a peer, and runs
+/// user code only to apply commands and answer queries.</para> <para>A failure stops only this group. The loop keeps running until all
+/// bonds are closed, because each bond reports its closure to the loop.</para>
 /// </remarks>
 internal sealed partial class GroupDriver : IBondObserver
 {
@@ -54,7 +58,7 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <param name="parts">The settings, log, state machine and catch-up scheme for the Raft core.</param>
     /// <param name="listing">The group's registration on this node.</param>
     /// <param name="data">The node's data directory, or null if the group is in memory.</param>
-    /// <param name="onFailed">Is called when the group has stopped because of a failure.</param>
+    /// <param name="onFailed">Called when the group has stopped because of a failure.</param>
     public GroupDriver(GroupContext context, CoreParts parts, GroupListing listing, DataFolder? data, Action<GroupDriver> onFailed)
     {
         var (settings, log, machine, sync) = _parts = parts;
@@ -64,7 +68,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _loop = context.Loop;
         _tail = new(context.Node.Memory, _loop);
         _onFailed = onFailed;
-        _core = new RaftCore(settings, log, machine, context.Random, sync); // a placeholder until the first member has started
+        _core = new RaftCore(settings, log, machine, context.Random, sync); // a placeholder until StartMember creates the real core
         _bonds = new BondManager(context, this);
         _calls = new GroupCalls(context, _core);
         _publisher = new StatusPublisher(context, log is InMemoryLogStore memory
@@ -79,10 +83,10 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <summary>The options that this node was configured with.</summary>
     public GroupOptions Options => _context.Options;
 
-    /// <summary>The loop. State that belongs to it may be used only during its steps.</summary>
+    /// <summary>The event loop. State owned by the loop may be accessed only during a step.</summary>
     public GroupLoop Loop => _loop;
 
-    /// <summary>The queue to which handles add their calls.</summary>
+    /// <summary>The queue of application calls.</summary>
     public CallQueue Calls => _calls.Queue;
 
     public ObservedValue<GroupStatus> Status => _publisher.Status;
@@ -110,7 +114,7 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <inheritdoc/>
     BondTraits IBondObserver.Traits => _core.Traits;
 
-    /// <summary>The data layouts that the bonded members have sent. Only the loop reads it.</summary>
+    /// <summary>The type layouts (serialization schemas) that the connected members have announced. Read only on the loop.</summary>
     public IEnumerable<Layout> PeerLayouts => _bonds.All.ToArray().Select(static bond => bond.Extension?.Layouts?.Data).OfType<Layout>();
 
     /// <inheritdoc/>
@@ -139,7 +143,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _loop.Wake();
     }
 
-    /// <summary>Promotes this node to a voter, unless it is one. Any thread may call it.</summary>
+    /// <summary>Promotes this node to a voter if it is not a voter already. Thread-safe.</summary>
     public void BecomeVoter()
     {
         if (_context.Options.Safety.Admits(_context.LocalId))
@@ -184,7 +188,9 @@ internal sealed partial class GroupDriver : IBondObserver
     /// <inheritdoc/>
     void IBondObserver.OnExcluded(bool isExcluded) => _core.SetExcluded(isExcluded, _context.Now, _batches.Current);
 
-    /// <summary>Runs one step and returns its effects, or null while they are held back until the term and the vote are durable.</summary>
+    /// <summary>
+    /// Runs one step and returns its effects. Returns null if the effects must wait until the term and the vote have been persisted.
+    /// </summary>
     private RaftEffects? Step()
     {
         _loop.Enter();
@@ -208,7 +214,7 @@ internal sealed partial class GroupDriver : IBondObserver
             _tail.Apply(_core);
             Journal?.Record(_core.VoterRecords);
 
-            // This is the only place where effects are made to wait for the disk.
+            // This is the only disk write that can delay the effects.
             Journal?.Persist(_batches.Current.Write);
             UpdateQuota();
             EndMemberStep();
@@ -259,12 +265,13 @@ internal sealed partial class GroupDriver : IBondObserver
     }
 
     /// <summary>
-    /// Carries out the effects of a step, and publishes the status at its end. This is the group's only output, and the order matters.
+    /// Applies the effects of a step and publishes the resulting status. All output of the group passes through this method, and the order
+    /// of the operations matters.
     /// </summary>
     private void ApplyEffects(RaftEffects batch)
     {
-        // 1. Send the messages, because peers are waiting for them. Callers tend to write again when their call completes, so a step that
-        // completes calls lets their next entries share a packet with the commit index.
+        // 1. Send the messages first, because peers are waiting for them. If this step completes calls, defer the flush: the callers are
+        // likely to write again, and their next entries can then share a packet with the new commit index.
         if (Gate?.TakeClaims() is { } claims)
             _bonds.Enqueue(claims, gate: null);
         _bonds.Enqueue(batch.Frames, Gate);
@@ -274,8 +281,8 @@ internal sealed partial class GroupDriver : IBondObserver
         foreach (var (bond, code) in batch.Closes)
             _bonds.Close(bond, code);
 
-        // 2. Publish rollbacks before the commits that followed them. Publish the status before the closed bonds, so that a reader who no longer
-        // finds a bond sees a status that does not count on it.
+        // 2. Publish rollbacks before the commits that followed them. Publish the status before the closed bonds, so that an application
+        // that sees a bond disappear also sees a status that reflects the loss of that bond.
         _publisher.Publish(batch.Divergences);
         _publisher.Publish(batch.Status, _bonds.All.Length);
         _bonds.PublishClosed();
@@ -290,7 +297,10 @@ internal sealed partial class GroupDriver : IBondObserver
             throw batch.IsStaleRestore && Journal is not null ? Journal.CreateStaleCopyError(reason) : new InvalidOperationException(reason);
     }
 
-    /// <summary>Polls the heartbeats of an idle group. They do not wake the loop, so it reads them when something else does.</summary>
+    /// <summary>
+    /// Reports pulses (heartbeats shared by all groups on a connection) to the core of an idle group. Pulses do not wake the loop, so they
+    /// are polled whenever another event wakes it.
+    /// </summary>
     private void PollPulses()
     {
         if (!_core.IsQuiescent)
@@ -301,7 +311,8 @@ internal sealed partial class GroupDriver : IBondObserver
                 _core.OnPulse(bond.PeerId, CoveredBy(pulse.HeardAt), CoveredBy(pulse.AcknowledgedAt), _context.Now, _batches.Current);
         }
 
-        // The timeout starts when the next shared heartbeat is due. Otherwise an idle group would tolerate shorter pauses than a busy one.
+        // Measure timeouts from when the next pulse is due, rather than from the last pulse. Otherwise an idle group would time out after a
+        // shorter outage than a busy group.
         TimeSpan CoveredBy(TimeSpan pulse) => new(Math.Min((pulse + _parts.Settings.HeartbeatInterval).Ticks, _context.Now.Ticks));
     }
 
@@ -328,7 +339,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
     private void Receive(BondConnection bond, in InboundMessage message)
     {
-        if (!_membership.MustRestart) // the next member needs the state machine in its initial state
+        if (!_membership.MustRestart) // a pending restart requires the state machine to stay in its initial state
         {
             if (Gate is { } gate)
                 gate.Receive(bond.PeerId, bond.Number, message.Bytes, _context.Now, _batches.Current);
@@ -365,7 +376,8 @@ internal sealed partial class GroupDriver : IBondObserver
         if (Traces.NextDeadline is var traces && traces < next)
             next = traces;
 
-        // A later deadline needs no timer: the next heartbeat wakes the loop if that deadline still applies.
+        // A quiescence deadline more than one heartbeat interval away needs no timer. The next heartbeat tick wakes the loop if the
+        // deadline still applies.
         if (_core.QuiescenceDeadline is var quiescence && quiescence < next && quiescence <= _context.Now + _parts.Settings.HeartbeatInterval)
             next = quiescence;
         if (_calls.NextDeadline(_promotion) is var waiting && waiting < next)

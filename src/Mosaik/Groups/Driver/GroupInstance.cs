@@ -21,7 +21,7 @@ internal abstract class GroupInstance(GroupDriver driver, GroupListing listing, 
     /// <summary>Whether callers receive the state machine's replies.</summary>
     public abstract bool HasReplies { get; }
 
-    /// <summary>The number of open handles. The lock of <see cref="NetworkGroups"/> protects it.</summary>
+    /// <summary>The number of open handles. Guarded by the lock in <see cref="NetworkGroups"/>.</summary>
     public int Handles { get; set; }
 
     /// <summary>The group's readiness check. It is set before the instance is published.</summary>

@@ -2,10 +2,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>The mailbox and wake-up signal of a group's event loop. It also knows whether the current thread is running the loop.</summary>
+/// <summary>The mailbox and wake-up signal of a group's event loop. This class also tracks which thread is running the loop.</summary>
 /// <remarks>
-/// The loop runs in steps, and its state may be used only during a step. Checked builds verify that with <c>Invariant.Holds(loop.IsCurrent)</c>. All
-/// members are thread-safe, except those that are marked as for the loop.
+/// The loop runs in steps (iterations), and state owned by the loop may be accessed only during a step. Checked builds verify this with
+/// <c>Invariant.Holds(loop.IsCurrent)</c>. Methods and properties are thread-safe unless noted otherwise.
 /// </remarks>
 internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvider)
 {
@@ -25,20 +25,20 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
     public bool IsStopped => Volatile.Read(ref _isStopped);
 
     /// <summary>
-    /// The last time at which an unresponsive peer delayed the bootstrap. Call timeouts start no earlier than this. Otherwise a program
-    /// that writes at startup would always exit before the delay is over.
+    /// The earliest time from which call timeouts are measured. It is moved forward while the group's bootstrap is waiting for an
+    /// unresponsive peer. Otherwise a program that writes at startup would always time out and exit before that wait is over.
     /// </summary>
     public TimeSpan TimeoutsStartAt { get => new(Volatile.Read(ref _timeoutsStartAt)); set => Volatile.Write(ref _timeoutsStartAt, value.Ticks); }
 
     public bool HasItems => _items.Count > 0;
 
     /// <summary>
-    /// Posts an action to the loop, and waits only for space in the mailbox. Returns false if the loop has stopped and will not run it.
+    /// Posts an action to the loop. Waits for space in the mailbox, but not for the action to run. Returns false if the loop has stopped.
     /// </summary>
     public async ValueTask<bool> PostAsync(Action body)
     {
         var posting = _items.PostAsync(new LoopItem(body, null));
-        Wake(); // the loop frees up space in the mailbox
+        Wake(); // wake before awaiting, because only the loop can drain a full mailbox
         return await posting.ConfigureAwait(false);
     }
 
@@ -53,23 +53,25 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
 
     public void Wake() => _wake.Set();
 
-    /// <summary>Makes the loop run a step on this thread, for a caller that is about to await.</summary>
+    /// <summary>
+    /// Schedules a step to run next on the current thread. Use this method only when the caller is about to await and release the thread.
+    /// </summary>
     public void WakeNext() => _wake.SetNext();
 
-    /// <summary>For the loop: waits until it is woken, or until the timeout.</summary>
+    /// <summary>Waits until the loop is woken or the timeout elapses. Only the loop may call this method.</summary>
     public ValueTask<bool> WaitAsync(TimeSpan timeout) => _wake.WaitAsync(timeout);
 
-    /// <summary>For the loop: starts a step.</summary>
+    /// <summary>Marks the start of a step. Only the loop may call this method.</summary>
     public void Enter()
     {
         Invariant.Holds(_thread == NoThread);
         Volatile.Write(ref _thread, Environment.CurrentManagedThreadId);
     }
 
-    /// <summary>For the loop: ends the step.</summary>
+    /// <summary>Marks the end of a step. Only the loop may call this method.</summary>
     public void Leave() => Volatile.Write(ref _thread, NoThread);
 
-    /// <summary>For the loop: runs a bounded number of posted actions.</summary>
+    /// <summary>Runs a bounded number of posted actions. Only the loop may call this method.</summary>
     public void RunItems()
     {
         Invariant.Holds(IsCurrent);
@@ -77,7 +79,7 @@ internal sealed class GroupLoop(TaskScheduler scheduler, TimeProvider timeProvid
             item.Run();
     }
 
-    /// <summary>For the loop: closes the mailbox, and abandons the actions in it.</summary>
+    /// <summary>Closes the mailbox and discards the queued actions. Only the loop may call this method.</summary>
     public void Close()
     {
         Volatile.Write(ref _isStopped, true);

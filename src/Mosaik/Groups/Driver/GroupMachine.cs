@@ -15,10 +15,11 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Adapts a typed state machine to the Raft core, which handles only bytes. It validates, decodes and applies commands, skips duplicate
-/// calls, and advances the agreed time. An <see cref="IInPlaceMachine{TReply}"/> receives its commands without decoding.
+/// Adapts a typed state machine to the Raft core, which handles only bytes. The adapter validates, decodes and applies commands, skips
+/// duplicate calls, and advances the group's replicated clock. An <see cref="IInPlaceMachine{TReply}"/> receives the encoded commands
+/// directly.
 /// </summary>
-/// <remarks>Only the group's loop uses it, except for the codecs, which handles use from any thread.</remarks>
+/// <remarks>Used only on the group's event loop. The codecs are an exception and may be used from any thread.</remarks>
 internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 {
     private readonly Func<IStateMachine<TCommand, TQuery, TResult>>? _factory;
@@ -55,10 +56,10 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
     public GroupId GroupId => _context?.GroupId ?? default;
 
-    /// <summary>The group's loop. It is set when the state machine enters a group, as are the next four properties.</summary>
+    /// <summary>The group's event loop. This property and the next four are set when the state machine is attached to a group.</summary>
     public GroupLoop? Loop { get; set; }
 
-    /// <summary>Is notified of the command type that is being applied, and of the state machine's type.</summary>
+    /// <summary>The watchdog that logs commands that take too long to apply.</summary>
     public ApplyWatchdog? Watchdog
     {
         get;
@@ -69,7 +70,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         }
     }
 
-    /// <summary>Is notified of the applied entries while tracing is on.</summary>
+    /// <summary>Records applied entries while tracing is enabled.</summary>
     public GroupTraces? Traces
     {
         get;
@@ -83,7 +84,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>The deduplication table, or null if the group does not deduplicate calls.</summary>
     public DeduplicationTable? Deduplication { get; set; }
 
-    /// <summary>The agreed clock, or null if the group has none.</summary>
+    /// <summary>The group's replicated clock, or null if the group does not timestamp commands.</summary>
     public GroupTime? Time { get; set; }
 
     /// <inheritdoc/>
@@ -92,7 +93,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <inheritdoc/>
     public bool NeedsAllLostCommands { get; set; }
 
-    /// <summary>The state machine, if it filters the commands that are re-executed.</summary>
+    /// <summary>
+    /// The state machine's filter for re-executing rolled-back commands, or null if the state machine does not implement a filter.
+    /// </summary>
     public IReconsidering<TCommand>? Reconsidering => Machine as IReconsidering<TCommand>;
 
     /// <summary>Whether callers receive the state machine's replies.</summary>
@@ -108,7 +111,10 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         logger,
         GroupId);
 
-    /// <summary>Wraps a state machine so that its snapshots start with the group's own state: the agreed time and the deduplication ids.</summary>
+    /// <summary>
+    /// Wraps a state machine so that its snapshots start with the state that the group maintains: the replicated clock and the
+    /// deduplication ids.
+    /// </summary>
     public ISnapshotable WithGroupState(ISnapshotable machine)
     {
         machine = Deduplication?.With(machine) ?? machine;
@@ -123,7 +129,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>Distinguishes state machines of the same type.</summary>
     public UniqueId Signature => Machine.Signature;
 
-    /// <summary>Where replies are recorded, if calls of this node may look for them later.</summary>
+    /// <summary>Records replies so that retried local calls can look them up later. Null if no call has needed this.</summary>
     private protected RecentReplies? RecentReplies => _context?.RecentReplies;
 
     /// <summary>Whether the state machine receives the encoded commands (<see cref="IInPlaceMachine{TReply}"/>).</summary>
@@ -133,7 +139,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     private protected IStateMachine<TCommand, TQuery, TResult> Machine { get; private set; }
 
     /// <summary>
-    /// Attaches the state machine to a group. If it has the state of an earlier group, the loop resets it before doing anything else.
+    /// Attaches the state machine to a group. If the state machine still has state from an earlier group, the loop resets that state first.
     /// </summary>
     /// <exception cref="MosaikConfigurationException">The state machine has state, and is still in use or cannot be reset.</exception>
     public void Attach(GroupContext context)
@@ -183,7 +189,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
             if (id is not { } call)
                 continue;
-            if (Deduplication!.TryAdd(call)) // only a group with the table has commands with ids
+            if (Deduplication!.TryAdd(call)) // commands have ids only if deduplication is enabled
             {
                 _newCallIds.Add((i, call));
                 continue;
@@ -208,7 +214,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         Array.Clear(_batch, 0, commands.Length);
     }
 
-    /// <summary>Decodes a log entry into its command, and the deduplication id of its call if it has one.</summary>
+    /// <summary>Decodes a log entry into a command and an optional deduplication id.</summary>
     public bool TryDecode(ReadOnlySpan<byte> entry, out UniqueId? id, [MaybeNullWhen(false)] out TCommand command)
     {
         command = default;
@@ -225,7 +231,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <inheritdoc/>
     public virtual void DeliverReplies(object call, LogRange assigned)
     {
-        if (((CommandCall)call).Trace is { } trace) // handles submit only this type
+        if (((CommandCall)call).Trace is { } trace) // every submitted call is a CommandCall
             Traces?.OnExecuted(trace, assigned);
     }
 
@@ -242,7 +248,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         {
             var fresh = _factory();
             if (ReferenceEquals(fresh, Machine) || fresh is null)
-                return !_usage.HasState; // the same instance has the old state
+                return !_usage.HasState; // no new instance: succeed only if there is no state to discard
             Machine = fresh;
             _usage = StateMachineUsage.Of(fresh);
             _usage.Loop = Loop;
@@ -295,17 +301,17 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         }
     }
 
-    /// <summary>Applies commands, the first of which is at an offset in the batch.</summary>
+    /// <summary>Applies a run of consecutive commands that starts at <paramref name="offset"/> in the current batch.</summary>
     private protected virtual void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context) =>
         Machine.ApplyBatch(commands, context);
 
     /// <summary>The state machine's reply to the command at an offset in the batch.</summary>
     private protected virtual object? ReplyTo(int offset) => null;
 
-    /// <summary>Is called after the whole batch has been applied.</summary>
+    /// <summary>Called after the whole batch has been applied.</summary>
     private protected virtual void EndBatch(int count, ulong first, LogRange? awaited)
     {
-        // There are no replies.
+        // Overridden for state machines that return replies.
     }
 
     private static MosaikConfigurationException Unusable(string why) => new("machine", why);

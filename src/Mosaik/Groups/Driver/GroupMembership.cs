@@ -11,11 +11,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Manages this node's member of an open group: starts it, suspends it, and decides when it must be replaced.</summary>
+/// <summary>Manages the local member of an open group: starts the member, suspends it, and decides when it must be restarted.</summary>
 /// <remarks>
-/// A member is one Raft core with its directory. Handles, calls and the published status outlive it. The node starts a new member when it
-/// finds the group under another id, when a suspension that kept the directory closed is over, when it converts stored Available data (a
-/// seed) to Majority, and when its history yields to another history. Only the group's loop uses this class.
+/// <para>A member is one Raft core together with its storage directory. A restart creates a new member; the application's handles, pending
+/// calls and the published status are kept. Used only on the group's event loop.</para> <para>A restart has four possible causes. The node
+/// finds that the group exists under another id. A suspension that prevented opening the directory is lifted. Data stored under
+/// <c>Safety.Available</c> (a seed) is converted to <c>Safety.Majority</c>. Or the local history (the log since the last bootstrap, restore
+/// or recovery) yields to a different history, that is, is discarded in favor of it.</para>
 /// </remarks>
 /// <param name="context">The group's context.</param>
 /// <param name="listing">The group's registration on this node.</param>
@@ -41,13 +43,13 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     private readonly RejoinTimer _retry = new(context);
     private DiskJobs? _jobs;
 
-    // A fault that only starting a new member can resolve. That happens when the retry timer fires.
+    // A fault that only a restart can resolve. The member restarts when the retry timer fires.
     private GroupSuspension? _fault;
     private bool _hasStarted;
     private HistoryConflict? _reported;
 
-    // The last decision to yield to another history, kept until the node is online again, and whether the old files must still be moved
-    // aside.
+    // _yield is the latest decision to discard the local history, and is kept until the node is online again. _mustSetAside is true until
+    // the files of the discarded history have been renamed.
     private HistoryYield? _yield;
     private bool _mustSetAside;
 
@@ -56,13 +58,13 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// <summary>The journal of the current member, or null if it has no open directory.</summary>
     public JournalDriver? Journal { get; private set; }
 
-    /// <summary>Separates the current member from other histories; null in Available.</summary>
+    /// <summary>Isolates this member from members with a different history. Null with <c>Safety.Available</c>.</summary>
     public HistoryGate? Gate { get; set; }
 
     /// <summary>Why the node is suspended from the group, or null if it participates.</summary>
     public GroupSuspension? Suspension { get; private set; }
 
-    /// <summary>Whether the current member must be replaced by a new one.</summary>
+    /// <summary>Whether the member must be restarted.</summary>
     public bool MustRestart { get; private set; }
 
     /// <summary>Whether the voter may campaign with an empty log.</summary>
@@ -115,7 +117,10 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         }
     }
 
-    /// <summary>Before the timers of a step: applies the catalog's view of the group, and decides whether the member must restart.</summary>
+    /// <summary>
+    /// Processes what peers have announced about the group, and decides whether the member must restart. Runs in each loop iteration before
+    /// the Raft timers.
+    /// </summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
         context.Layouts?.Advance(core, bonds);
@@ -126,7 +131,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         UpdateSuspension(bonds);
     }
 
-    /// <summary>Suspends or resumes the bonds, depending on definition conflicts and the state of the disk.</summary>
+    /// <summary>Suspends or resumes the connections to other members, depending on configuration conflicts and the state of the disk.</summary>
     public void UpdateSuspension(BondManager bonds)
     {
         var suspension = Conflict ?? _fault ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
@@ -137,7 +142,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
             bonds.SetSuspended(!context.IsSuspended);
     }
 
-    /// <summary>After a step: updates the peer entry, and returns the status to publish.</summary>
+    /// <summary>Updates the local peer entry and returns the status to publish. Runs at the end of each loop iteration.</summary>
     public RaftStatus Publish(RaftCore core)
     {
         if (!MustRestart)
@@ -161,7 +166,10 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
             : _definition.Bootstrap?.Reason is { } reason ? status with { BootstrapObstacle = reason } : status;
     }
 
-    /// <summary>After a step: reports a conflict of histories, and restarts a member that yields.</summary>
+    /// <summary>
+    /// Logs conflicts between histories, and requests a restart if the local history must be discarded. Runs at the end of each loop
+    /// iteration.
+    /// </summary>
     public void ApplyHistory()
     {
         if (Gate is not { } gate)
@@ -178,7 +186,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         else
             HistoriesLog.Joins(context.Logger, context.GroupId, yield.Peer);
         (MustRestart, _yield, _mustSetAside) = (true, yield, true);
-        Fail(Replaced); // the delay lets the other members of that history yield too, so that this node does not join them again
+        Fail(Replaced); // delay the rejoin, so that the other members discard the old history first
     }
 
     /// <summary>Waits until the disk has completed a job, or until the timeout.</summary>

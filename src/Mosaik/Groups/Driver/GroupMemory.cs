@@ -2,10 +2,16 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>The parts of the heap that a node's groups may use besides their states (docs/protocol/groups.md#memory). Any thread may use it.</summary>
+/// <summary>
+/// The memory budgets for a node's groups, excluding the state of their state machines (docs/protocol/groups.md#memory). A log tail is the
+/// most recent part of the log, which a group retains in memory. Thread-safe.
+/// </summary>
 internal sealed class GroupMemory
 {
-    /// <summary>A smaller tail is neither counted nor shortened, so that many small groups do not reduce the share of a large one.</summary>
+    /// <summary>
+    /// Log tails below this size are neither counted nor trimmed, so that many small groups do not reduce a large group's share of the
+    /// budget.
+    /// </summary>
     private const long SmallTailBytes = 128 * 1024;
 
     private readonly Lock _lock = new();
@@ -14,29 +20,36 @@ internal sealed class GroupMemory
 
     public GroupMemory() => TailLimit = HeapLimit / 16;
 
-    /// <summary>The size that the process's heap can reach. Only tests change it.</summary>
+    /// <summary>The maximum size of the process's heap. Only tests change it.</summary>
     public long HeapLimit { get; set; } = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
-    /// <summary>The limit of the entries that a member buffers during a catch-up.</summary>
+    /// <summary>The maximum size of the log entries that a member buffers while it catches up.</summary>
     public long BufferBytes => HeapLimit / 16;
 
-    /// <summary>The limit of the entries that a leader holds for members that catch up.</summary>
+    /// <summary>The maximum size of the log entries that a leader retains for members that are catching up.</summary>
     public long HoldBytes => HeapLimit / 8;
 
-    /// <summary>The limit of the entries that are appended while a snapshot is being saved.</summary>
+    /// <summary>The maximum size of the log entries that are appended while a snapshot is being saved.</summary>
     public long CheckpointBytes => HeapLimit / 12;
 
-    /// <summary>The size of the retained log tails of the groups with a quorum, including the values that they share with their states.</summary>
+    /// <summary>
+    /// The total size of the log tails of all quorum-based groups. This includes memory that both the log and a state machine reference.
+    /// </summary>
     public long TailBytes => Volatile.Read(ref _tailBytes);
 
-    /// <summary>The limit of <see cref="TailBytes"/>, which the groups divide equally. They apply a change in their next step.</summary>
+    /// <summary>
+    /// The limit for <see cref="TailBytes"/>, divided equally among the groups. Each group applies a new limit in its next loop iteration.
+    /// </summary>
     public long TailLimit
     {
         get => Volatile.Read(ref _tailLimit);
         set => Divide(() => _tailLimit = value);
     }
 
-    /// <summary>Whether the heap is too full to keep a state beside the snapshot that replaces it, of which the given bytes have arrived.</summary>
+    /// <summary>
+    /// Returns whether the heap is too full to keep the current state while receiving a snapshot that will replace it.
+    /// <paramref name="bytes"/> is the amount of snapshot data received so far.
+    /// </summary>
     public bool LacksRoom(long bytes) => bytes > HeapLimit / 128 && GC.GetTotalMemory(forceFullCollection: false) > HeapLimit / 3 * 2;
 
     private void Divide(Action change)
@@ -53,13 +66,13 @@ internal sealed class GroupMemory
             loop.Wake();
     }
 
-    /// <summary>One group's part of <see cref="TailLimit"/>. Only its loop uses it.</summary>
+    /// <summary>One group's share of <see cref="TailLimit"/>. Used only on that group's event loop.</summary>
     internal sealed class TailShare(GroupMemory memory, GroupLoop loop)
     {
         private long _bytes;
         private bool _isCounted;
 
-        /// <summary>Shortens the tail to its share, and records its size.</summary>
+        /// <summary>Trims the log tail to the group's share, and records the resulting size.</summary>
         public void Apply(RaftCore core)
         {
             var bytes = core.LimitTail(Volatile.Read(ref memory._tailShare));
@@ -71,7 +84,7 @@ internal sealed class GroupMemory
             (_bytes, _isCounted) = (bytes, true);
         }
 
-        /// <summary>Returns the share when the group has stopped.</summary>
+        /// <summary>Releases the share after the group has stopped.</summary>
         public void Release()
         {
             Interlocked.Add(ref memory._tailBytes, -_bytes);

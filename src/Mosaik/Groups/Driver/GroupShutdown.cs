@@ -24,19 +24,23 @@ internal sealed class GroupShutdown(TaskScheduler scheduler)
     /// <summary>Starts leaving the group. Later calls wait for the same operation.</summary>
     public Task BeginLeaving(Func<Task> leave)
     {
-        // Each caller gets its own task, because the runtime resumes the second awaiter of a task on the thread pool.
+        // Give each caller a separate task. If several callers awaited the same task, the runtime would resume all but the first on the
+        // thread pool.
         lock (_lock)
             return Task.WhenAll(_leaving ??= scheduler.Start(leave), Task.CompletedTask);
     }
 
-    /// <summary>Starts the vote handover, which may precede leaving. Later calls wait for the same operation.</summary>
+    /// <summary>
+    /// Starts handing this node's voter role over to another member, which may happen before leaving. Later calls wait for the same
+    /// operation.
+    /// </summary>
     public Task BeginVoteHandover(Func<Task> handOver)
     {
         lock (_lock)
             return _voteHandover ??= scheduler.Start(handOver);
     }
 
-    /// <summary>Lets the loop exit before its next step. It is called after all bonds are closed.</summary>
+    /// <summary>Tells the event loop to exit before its next iteration. Called after all connections to other members are closed.</summary>
     public void StopLoop() => Volatile.Write(ref _shouldStopLoop, true);
 
     public void Complete(Exception? failure)

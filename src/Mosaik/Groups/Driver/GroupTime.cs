@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Connects a group's <see cref="AgreedClock"/> to this node's wall clock and monotonic clock. Only the group's loop uses it.</summary>
+/// <summary>
+/// Supplies this node's wall-clock and monotonic time to the group's replicated clock (<see cref="AgreedClock"/>). Used only on the group's
+/// event loop.
+/// </summary>
 internal sealed class GroupTime(GroupsContext node)
 {
     private readonly AgreedClock _clock = new();

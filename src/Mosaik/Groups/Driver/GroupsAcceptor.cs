@@ -60,15 +60,15 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
     {
         caller = context.Discovery.Catalog.GetSigned(inbound.RemoteId);
         if (context.Discovery.Driver.Duplicates.MustYield)
-            return CloseCode.GroupNotFound; // another process with this node's identity is the member
+            return CloseCode.GroupNotFound; // another process with the same node identity takes precedence
         if (caller is null)
             return CloseCode.UnknownPeer;
         return context.ExceedsMaxRtt(inbound.RemoteId, inbound.Connection.Rtt) ? CloseCode.GroupNotAllowed : null;
     }
 
     /// <summary>
-    /// Reads the handshake request (step 3). If the peer disconnects, times out or violates the framing, it closes the link and returns
-    /// null.
+    /// Reads the handshake request (step 3 in docs/protocol/groups.md#handshake). Closes the link and returns null if the peer disconnects,
+    /// times out or sends an invalid frame.
     /// </summary>
     private async ValueTask<(Link Link, ReadOnlyMemory<byte> Payload)?> ReadStartAsync(
         InboundConnection inbound, CancellationToken termination)

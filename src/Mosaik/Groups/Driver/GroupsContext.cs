@@ -38,19 +38,19 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.ClusterId"/>
     public Guid? ClusterId { get; init; }
 
-    /// <summary>The cluster that the node has found. Set before a group can be joined.</summary>
+    /// <summary>Tracks and enforces the node's cluster id. Set before a group can be joined.</summary>
     public ClusterDriver Cluster { get; set; } = null!; // see the summary
 
     /// <inheritdoc cref="Protocol.Raft.RaftSettings.Name"/>
     public string? SharedName { get; init; }
 
-    /// <summary>How long a voter that leaves waits for a standby to replace it.</summary>
+    /// <summary>How long a leaving voter waits for a standby member to replace it.</summary>
     public TimeSpan VoteHandoverTime { get; init; }
 
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
 
-    /// <summary>Provides the links for bonds. Set before a group can be joined.</summary>
+    /// <summary>The peer connections that all groups share. Set before a group can be joined.</summary>
     public SharedConnections Connections { get; set; } = null!; // see the summary
 
     /// <summary>The heartbeats of shared connections. Set before a group can be joined.</summary>
@@ -62,7 +62,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The peer entries that one group has already sent, so that other groups need not repeat them.</summary>
     public SentPeerEntries SentEntries { get; } = new();
 
-    /// <summary>Makes this node known to peers that do not know it.</summary>
+    /// <summary>Exchanges peer catalogs with peers that reject a handshake because they do not know this node yet.</summary>
     public CatalogExchangeCoalescer CatalogExchanges { get; } = new();
 
     /// <summary>Sends the trace context of commands to other members; null if that is disabled.</summary>

@@ -15,7 +15,8 @@ namespace Mosaik.Groups.Driver;
 /// </summary>
 internal sealed class GroupsSubsystem : ISubsystem
 {
-    // Joining a group changes the peer entry, and each change wakes all groups. With many groups, a pause therefore batches the changes.
+    // Joining a group changes the local peer entry, and each change wakes all groups. On a node with many groups, the catalog watcher
+    // therefore pauses between updates, so that changes are batched.
     private static readonly TimeSpan PausePerGroup = TimeSpan.FromMicroseconds(250);
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(5);
 
@@ -94,7 +95,7 @@ internal sealed class GroupsSubsystem : ISubsystem
     {
         try
         {
-            await Groups.FirstJoined.WaitAsync(_stop.Token).ConfigureAwait(false); // catalog changes are not needed before that
+            await Groups.FirstJoined.WaitAsync(_stop.Token).ConfigureAwait(false); // ignore the catalog until a group is joined
             await foreach (var update in _context.Discovery.WatchCatalogAsync(_stop.Token).ConfigureAwait(false))
             {
                 Groups.OnCatalogUpdate(update);

@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Log messages about the histories of a group; event ids 4300 to 4319.</summary>
+/// <summary>
+/// Log messages about group histories (event ids 4300 to 4319). A history is one Raft log of a group; each bootstrap, restore or recovery
+/// starts a new history.
+/// </summary>
 internal static partial class HistoriesLog
 {
     [LoggerMessage(4300, LogLevel.Error,

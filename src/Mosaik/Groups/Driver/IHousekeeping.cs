@@ -4,7 +4,8 @@ namespace Mosaik.Groups.Driver;
 internal interface IHousekeeping
 {
     /// <summary>
-    /// Whether an encoded command is housekeeping. In a conflict, a history that has only such commands loses to any other history.
+    /// Returns whether an encoded command is a housekeeping command. If two independently created logs (histories) of a group conflict, a
+    /// log that contains only housekeeping commands is discarded in favor of the other log.
     /// </summary>
     bool IsHousekeeping(ReadOnlySpan<byte> command);
 }

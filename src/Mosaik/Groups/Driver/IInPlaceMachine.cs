@@ -1,9 +1,13 @@
 namespace Mosaik.Groups.Driver;
 
-/// <summary>A state machine that parses commands in the memory of the log, so that the group neither decodes nor copies them.</summary>
-/// <remarks>Its group must not wrap commands, so it has no agreed time and no deduplication.</remarks>
+/// <summary>
+/// A state machine that reads encoded commands directly from the log's memory, so that the group neither decodes nor copies them.
+/// </summary>
+/// <remarks>
+/// The group must not enable <c>AgreesOnTime</c> or <c>RepeatableCalls</c>, because those options add a header to each command.
+/// </remarks>
 internal interface IInPlaceMachine<TReply>
 {
-    /// <summary>Applies consecutive commands. Their memory never changes, so the state may keep it.</summary>
+    /// <summary>Applies consecutive commands. The command buffers are immutable, so the state machine may keep references to them.</summary>
     void ApplyInPlace(ReadOnlySpan<ReadOnlyMemory<byte>> commands, Span<TReply> replies, in ApplyContext context);
 }

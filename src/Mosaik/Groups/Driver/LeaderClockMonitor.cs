@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Makes this node step down as leader if its clock is wrong. Such a node keeps its bonds but cannot create new ones, so joining nodes
-/// would stay offline indefinitely. Thread-safe.
+/// Makes this node step down as leader if its clock is wrong. A leader with a wrong clock keeps its existing bonds (connections to members)
+/// but cannot accept new members, so joining nodes would stay offline indefinitely. Thread-safe.
 /// </summary>
 internal sealed class LeaderClockMonitor(GroupsContext context, NetworkGroups groups)
 {
@@ -13,8 +13,8 @@ internal sealed class LeaderClockMonitor(GroupsContext context, NetworkGroups gr
     private readonly LogLimiter _rateLimiter = new(context.TimeProvider, TimeSpan.FromSeconds(30));
 
     /// <summary>
-    /// Handles clock skew with a peer. The local clock is considered wrong if it differs from that of most members, and of at least two
-    /// nodes.
+    /// Called when clock skew with a peer is detected. The local clock is considered wrong if it is skewed relative to at least two nodes
+    /// and to a majority of a group's connected members.
     /// </summary>
     public async Task OnClockSkewAsync(PeerId peer, CancellationToken cancellationToken)
     {

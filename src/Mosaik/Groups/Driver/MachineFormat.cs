@@ -6,25 +6,28 @@ namespace Mosaik.Groups.Driver;
 internal static class MachineFormat
 {
     /// <summary>
-    /// The format that a state machine really uses. It is postcard if the machine has its own codec for every type except <see cref="Unit"/>,
-    /// so that a node's format does not change the id of such a group.
+    /// Returns the effective format of a state machine. If the state machine has custom codecs for all types other than <see cref="Unit"/>,
+    /// the configured format is unused. The result is then always Postcard (the default), so that the node's format setting does not affect
+    /// the group id.
     /// </summary>
     public static DatumFormat Of<TCommand, TQuery, TResult>(IStateMachine<TCommand, TQuery, TResult> machine, DatumFormat format) =>
         !format.IsPostcard && (NeedsDefaultCodec(machine.CommandCodec) || NeedsDefaultCodec(machine.QueryCodec) || NeedsDefaultCodec(machine.ResultCodec)) ? format : DatumFormat.Postcard;
 
-    /// <summary>The codec of a type for which the state machine has none.</summary>
+    /// <summary>Returns the default codec for a type that has no custom codec.</summary>
     public static IDatumCodec<T> CodecOf<T>(DatumFormat format) =>
         format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new ReadBackCodec<T>(format.GetCodec<T>());
 
     /// <summary>
-    /// The default codec for commands. It rejects a command that needs <see cref="JsonSetters"/>, because replicas would diverge if only
-    /// some versions of this library deserialized a property.
+    /// Returns the default codec for commands. The codec rejects a command whose properties can be deserialized only with
+    /// <see cref="JsonSetters"/>. Not all versions of this library deserialize such properties, so replicas that run different versions
+    /// would diverge.
     /// </summary>
     public static IDatumCodec<T> CommandCodecOf<T>(DatumFormat format) =>
         CodecOf<T>(format) is var codec && codec is ReadBackCodec<T> { Inner: JsonDatumCodec<T> json } ? new ReadBackCodec<T>(json.WithoutSetters()) : codec;
 
     /// <summary>
-    /// Returns the state sync with <paramref name="machineName"/> in place of the state machine's class name. Null keeps the class name.
+    /// Returns a copy of <paramref name="sync"/> that identifies the state machine by <paramref name="machineName"/> instead of its class
+    /// name. Returns <paramref name="sync"/> unchanged if the name is null.
     /// </summary>
     public static IStateSync WithMachineName(IStateSync sync, string? machineName) => (machineName, sync) switch
     {

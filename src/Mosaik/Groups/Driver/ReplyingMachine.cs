@@ -4,12 +4,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Adapts a state machine that returns replies. It retains the replies that callers on this node await until their calls complete.</summary>
+/// <summary>
+/// Adapts a state machine that returns replies. If a local caller is waiting for a reply, the adapter retains the reply until the call
+/// completes.
+/// </summary>
 internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
     IStateMachine<TCommand, TQuery, TResult, TReply> machine, Func<IStateMachine<TCommand, TQuery, TResult, TReply>>? factory, DatumFormat format)
     : GroupMachine<TCommand, TQuery, TResult>(machine, factory, format)
 {
-    // The replies to consecutive commands. Those up to the last answered command are no longer needed.
+    // The retained replies for consecutive log indexes, starting at _firstRetainedIndex. Replies up to _lastDeliveredIndex are no longer
+    // needed.
     private readonly List<TReply> _kept = [];
     private ulong _firstKept;
     private ulong _answered;
@@ -61,7 +65,8 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
 
     private void Keep(ReadOnlySpan<TReply> replies, ulong first, LogRange? awaited)
     {
-        // Earlier replies are kept only if the awaited range continues them, which happens when the commands of a call span several batches.
+        // Keep the replies from earlier batches only if the awaited range directly follows them. This happens when a call's commands span
+        // several batches.
         if (awaited is not { } range || range.Start.Value != _firstKept + (ulong)_kept.Count)
         {
             _kept.Clear();

@@ -11,7 +11,7 @@ internal sealed class StateMachineUsage
 
     private bool _hasState;
 
-    /// <summary>Returns the record of a state machine, which lives as long as that instance.</summary>
+    /// <summary>Returns the usage record for a state machine instance. The record lives as long as the instance.</summary>
     public static StateMachineUsage Of(object machine) => All.GetOrCreateValue(machine);
 
     /// <summary>Whether the state machine may have left its initial state.</summary>
@@ -28,6 +28,6 @@ internal sealed class StateMachineUsage
     /// <summary>The loop of the group that last used the state machine.</summary>
     public GroupLoop? Loop { get; set; }
 
-    /// <summary>Whether that group is still running.</summary>
+    /// <summary>Whether the group that last used the state machine is still running.</summary>
     public bool IsInGroup => Loop is { IsStopped: false };
 }

@@ -8,11 +8,13 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// The snapshot store of an <see cref="IStateTransfer"/> state machine. Members exchange only an offer, and the state machine then fetches
-/// the state itself.
+/// The snapshot store for an <see cref="IStateTransfer"/> state machine. Instead of a full snapshot, a member sends only an offer:
+/// application-defined data that describes how to get the state. The receiving state machine then fetches the state itself.
 /// </summary>
-/// <param name="machine">The state machine. It is never replaced, because only groups that keep their whole log rebuild it.</param>
-/// <param name="withGroupState">Prepends the group's own state to the chunks of a snapshot.</param>
+/// <param name="machine">
+/// The state machine. The instance is never replaced, because a state machine is rebuilt only in groups that retain their whole log.
+/// </param>
+/// <param name="withGroupState">Prepends the state that the group maintains (replicated clock and deduplication ids) to a snapshot.</param>
 /// <param name="fullStore">The store that saves and loads full snapshots.</param>
 /// <param name="node">Provides the clock, the scheduler and the shutdown token.</param>
 /// <param name="logger">The logger for failures.</param>
@@ -22,14 +24,17 @@ internal sealed partial class TransferStore(
     : IFetchingStore
 {
     /// <summary>
-    /// A fetch that is not polled for this long is canceled. A catch-up stops polling without notice when the leader changes or the node
-    /// leaves the group.
+    /// A fetch that is not polled for this long is canceled. The timeout is needed because the catch-up protocol silently stops polling
+    /// when the leader changes or the node leaves the group.
     /// </summary>
     private static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(10);
 
     private StateFetch? _last;
 
-    /// <summary>Creates the store of a state machine with snapshots, whether or not it implements <see cref="IStateTransfer"/>.</summary>
+    /// <summary>
+    /// Creates the snapshot store for a state machine: a <see cref="TransferStore"/> if the state machine implements
+    /// <see cref="IStateTransfer"/>, or otherwise the ordinary store for full snapshots.
+    /// </summary>
     public static IStateStore Of<TCommand, TQuery, TResult>(object machine, GroupMachine<TCommand, TQuery, TResult> adapter, GroupsContext context)
     {
         var fullStore = adapter.CreateStore(context.Logger);

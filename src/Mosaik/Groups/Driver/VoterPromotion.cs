@@ -3,8 +3,9 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Driver;
 
 /// <summary>
-/// Schedules this node's promotion from learner to voter, for example when it opens a writer for a collection that it only read. New commands
-/// wait while pending calls complete and the bonds reconnect (docs/protocol/groups.md#majority).
+/// Schedules this node's promotion from learner to voter, for example when the application opens a writer for a collection that it had only
+/// been reading. The promotion requires reconnecting all bonds (connections to other members). New commands wait until pending calls have
+/// completed and the bonds have reconnected (docs/protocol/groups.md#majority).
 /// </summary>
 internal sealed class VoterPromotion
 {
@@ -15,13 +16,13 @@ internal sealed class VoterPromotion
     /// <summary>The time until which calls wait for the bonds to reconnect.</summary>
     public TimeSpan? ReconnectDeadline { get; private set; }
 
-    /// <summary>Requests the promotion, which has no effect on a voter. Any thread may call it.</summary>
+    /// <summary>Requests the promotion. Has no effect if the node is already a voter. Thread-safe.</summary>
     public void Request() => Volatile.Write(ref _isRequested, true);
 
-    /// <summary>Whether new calls must wait, so that a node that was online does not fail them during the promotion.</summary>
+    /// <summary>Returns whether new calls must wait. Otherwise they would fail while the node is briefly offline during the promotion.</summary>
     public bool HoldsCalls(TimeSpan now) => ReconnectDeadline > now;
 
-    /// <summary>Whether to promote the node now, which reconnects all bonds.</summary>
+    /// <summary>Returns whether the node should be promoted now.</summary>
     public bool IsDue(RaftCore core, TimeSpan now)
     {
         if (core.IsVoter)
@@ -36,7 +37,7 @@ internal sealed class VoterPromotion
         if (core.Online)
             ReconnectDeadline ??= now + ReconnectTimeout;
 
-        // Wait for the leader's responses to pending calls, because they would not arrive on a new bond.
+        // Wait for the leader's responses to pending calls first, because reconnecting would lose those responses.
         return core.PendingCount == 0 || !HoldsCalls(now);
     }
 }

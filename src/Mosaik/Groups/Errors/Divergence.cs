@@ -7,7 +7,7 @@ namespace Mosaik.Groups;
 /// <param name="To">The committed position after the rollback.</param>
 /// <param name="Leader">The leader whose log this node now follows.</param>
 /// <param name="Lost">The commands that were rolled back, in log order. At most the last 10,000 are included.</param>
-/// <param name="Missed">The number of earlier divergences that this reader missed because it was too slow.</param>
+/// <param name="Missed">The number of earlier rollback notifications that this subscriber missed because it was too slow.</param>
 /// <typeparam name="TCommand">The type of the commands.</typeparam>
 public sealed record Divergence<TCommand>(
     LogCursor From, LogCursor To, PeerId Leader, IReadOnlyList<TCommand> Lost, long Missed = 0);

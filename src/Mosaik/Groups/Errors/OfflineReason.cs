@@ -9,7 +9,7 @@ public enum OfflineReason
     /// <summary>This node is a candidate in an election that is in progress.</summary>
     Candidate,
 
-    /// <summary>This node has no valid ticket for the group.</summary>
+    /// <summary>This node has no valid ticket (credential) for the group.</summary>
     Unauthorized,
 
     /// <summary>The leader did not acknowledge the forwarded commands in time.</summary>
@@ -28,8 +28,8 @@ public enum OfflineReason
     NotYetOnline,
 
     /// <summary>
-    /// The command was executed, but the state machine's reply is not available, because this node learned the
-    /// command's log index too late.
+    /// The command was executed, but the state machine's reply is not available, because this node applied the log entry before it could
+    /// match the entry to the call.
     /// </summary>
     ReplyLost,
 
@@ -45,11 +45,14 @@ public enum OfflineReason
     Diverged,
 
     /// <summary>
-    /// A command uses a property, an enum value, a union case or an integer range that the release of another member does not know. The same
-    /// call succeeds once all members have been upgraded. It is also the reason when a feature level is not active, or cannot be activated yet.
+    /// A command uses a property, enum value, union case or integer range that another member's release cannot decode. The call will
+    /// succeed once all members have been upgraded. This reason is also reported when a required feature level (a version of a built-in
+    /// state machine) is not active or cannot be activated yet.
     /// </summary>
     UpgradePending,
 
-    /// <summary>The collection is still being migrated from an earlier one. The message says what the migration is waiting for.</summary>
+    /// <summary>
+    /// Data is still being migrated into the collection from its predecessor. The exception message says what the migration is waiting for.
+    /// </summary>
     MigrationPending,
 }

@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// A write was refused before it was submitted, because it would exceed the memory quota or the disk quota of this node or of a voter. The
-/// write has had no effect. Reads and removals continue, and writes resume automatically when there is room.
+/// Thrown when a write is rejected before submission because it would exceed the memory or disk quota on this node or on a voter. The write
+/// has no effect. Reads and removals still work, and writes are accepted again as soon as enough space is available.
 /// </summary>
 public sealed class QuotaExceededException : MosaikException
 {

@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Thrown when the data directory, or one group's directory in it, cannot be used. In the second case only that group
-/// stops on this node, with this exception as the inner exception of <see cref="GroupTerminatedException"/>.
+/// Thrown when the data directory or a group's subdirectory cannot be used. If only a subdirectory is affected, only that group stops on
+/// this node, and this exception is the inner exception of the <see cref="GroupTerminatedException"/>.
 /// </summary>
 public sealed class StorageException : MosaikException
 {

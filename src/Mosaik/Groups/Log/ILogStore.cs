@@ -1,8 +1,8 @@
 namespace Mosaik.Groups;
 
 /// <summary>
-/// Holds the log that Raft reads. Durability comes from the data directory, not from this store. Only the group's event loop calls it, so
-/// calls are never concurrent and must not block.
+/// Stores the Raft log while a group is running. Durability comes from the data directory, not from this store. Only the group's event loop
+/// calls the store, so calls are never concurrent and must not block.
 /// </summary>
 /// <remarks>
 /// Indices start at 1; index 0 means "no entry" and has term 0. After pruning, the store must remember the index and

@@ -16,7 +16,7 @@ public sealed class InMemoryLogStore : ILogStore
     private readonly List<LogSegment> _segments = [];
     private readonly List<int> _gaps = [];
 
-    // The index of the entry before the first slot of the first segment.
+    // The log index that precedes the first slot of the first segment.
     private ulong _origin;
     private LogCursor _boundary;
     private ulong _last;
@@ -127,7 +127,10 @@ public sealed class InMemoryLogStore : ILogStore
         _last = _origin = cursor.Index.Value;
     }
 
-    /// <summary>Lets applied entries refer to the state machine's copies of their values.</summary>
+    /// <summary>
+    /// Saves memory by rewriting applied entries to reference <paramref name="values"/>, which the state machine already stores, instead of
+    /// keeping a second copy of those bytes in the log.
+    /// </summary>
     internal void Share(LogRange entries, ReadOnlySpan<ReadOnlyMemory<byte>> values)
     {
         for (var slot = entries.Start.Value - 1 - _origin; slot < entries.End.Value - _origin && !values.IsEmpty; slot++)

@@ -14,7 +14,7 @@ internal sealed class LogSegment(LogSegment? before)
     /// <summary>The number of entries per segment.</summary>
     public const int Length = 256;
 
-    // Keeps blocks out of the large object heap, which only a full garbage collection frees.
+    // Larger entries are not copied. This keeps blocks out of the large object heap, which only a full garbage collection frees.
     public const int MaxCopiedBytes = 256;
 
     private const int MinBlockBytes = 512;
@@ -24,7 +24,7 @@ internal sealed class LogSegment(LogSegment? before)
     private byte[] _block = NewBlock(before is null ? 0 : before.BlockLength + (before.BlockLength / 8));
     private ReadOnlyMemory<byte>[]? _large;
 
-    // Nearly all segments have a single term, so the array is allocated only for a second term.
+    // In nearly all segments, every entry has the same term. The per-entry array is allocated only when a second term appears.
     private ulong _term;
     private ulong[]? _terms;
     private int _count;
@@ -52,7 +52,7 @@ internal sealed class LogSegment(LogSegment? before)
         _ends[_count++] = end;
     }
 
-    /// <summary>Replaces a large entry with equal bytes.</summary>
+    /// <summary>Replaces the memory of a large entry with other memory that has identical contents. Does nothing for a small entry.</summary>
     public void Replace(int slot, ReadOnlyMemory<byte> entry)
     {
         if (entry.Length > MaxCopiedBytes)
@@ -85,7 +85,7 @@ internal sealed class LogSegment(LogSegment? before)
         Reallocate(BlockLength, BlockLength);
     }
 
-    /// <summary>Releases the large entries before a slot, which have been pruned.</summary>
+    /// <summary>Releases the memory of the pruned large entries in all slots below <paramref name="before"/>.</summary>
     public void ReleasePrefix(int before) => _large?.AsSpan(0, before).Clear();
 
     private static byte[] NewBlock(int length) =>

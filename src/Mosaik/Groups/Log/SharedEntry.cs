@@ -3,12 +3,13 @@ using System.Buffers;
 namespace Mosaik.Groups;
 
 /// <summary>
-/// An applied log entry that refers to the state machine's copies of its values. The reverse would let one small row keep a whole batch alive.
-/// Each read assembles the bytes again, which only members that lag and merges need.
+/// An applied log entry that saves memory by referencing the values stored in the state machine instead of duplicating them. (If the state
+/// machine referenced the log instead, one small row could keep a whole batch in memory.) Each read reassembles the entry's bytes. Reads
+/// are rare: they are needed only to catch up lagging members and to merge data after a partition.
 /// </summary>
 internal sealed class SharedEntry : MemoryManager<byte>
 {
-    /// <summary>A reference to a smaller value saves too little.</summary>
+    /// <summary>The minimum average value size. For smaller values, a reference saves too little memory compared with a copy.</summary>
     private const int MinValueBytes = 64;
 
     private readonly ReadOnlyMemory<byte>[] _values;
@@ -31,10 +32,17 @@ internal sealed class SharedEntry : MemoryManager<byte>
 
     public override Memory<byte> Memory => CreateMemory(_length);
 
-    /// <summary>Returns an equal entry that refers to the leading values which occur in it, and removes those from the span.</summary>
+    /// <summary>
+    /// Searches the entry for each of the <paramref name="values"/> in order, until a value is not found. Returns an entry with identical
+    /// bytes that references the values found, and advances <paramref name="values"/> past them. Returns the original entry if sharing
+    /// would save too little.
+    /// </summary>
     /// <param name="entry">The entry.</param>
-    /// <param name="values">The values of this entry and later ones. They are found by content, so a wrong one cannot change the entry.</param>
-    /// <param name="gaps">A reusable buffer.</param>
+    /// <param name="values">
+    /// The values written by this entry and later entries. Values are matched by content, so passing a wrong value cannot corrupt the
+    /// entry.
+    /// </param>
+    /// <param name="gaps">A reusable buffer for the number of unshared bytes that precede each value.</param>
     public static ReadOnlyMemory<byte> Of(ReadOnlyMemory<byte> entry, ref ReadOnlySpan<ReadOnlyMemory<byte>> values, List<int> gaps)
     {
         gaps.Clear();
@@ -59,12 +67,12 @@ internal sealed class SharedEntry : MemoryManager<byte>
 
     public override void Unpin()
     {
-        // Each handle pins its own array.
+        // Nothing to do: each Pin call returns a handle that pins and unpins a separate array.
     }
 
     protected override void Dispose(bool disposing)
     {
-        // All memory is managed.
+        // There are no unmanaged resources.
     }
 
     private static void Write(ref Span<byte> target, ReadOnlySpan<byte> bytes)

@@ -3,29 +3,37 @@ using Mosaik.Jobs.Protocol;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>Carries baggage as a member of a job's <c>tracestate</c>, because the stored format has no other place that all releases accept.</summary>
+/// <summary>
+/// Stores distributed tracing baggage as a list member in a job's W3C <c>tracestate</c> header. The stored job format has no other field
+/// for baggage that all releases accept.
+/// </summary>
 internal static class JobBaggage
 {
     private const string Member = "mosaik-baggage=";
 
-    /// <summary>The limit on the baggage, chosen so that it fits into a job header together with the longest trace state.</summary>
+    /// <summary>
+    /// The maximum length of the encoded baggage, chosen so that the baggage and a trace state of maximum length fit into one job header.
+    /// </summary>
     private const int MaxLength = 1000;
 
-    /// <summary>Returns the header for a job. It omits a state or an item that does not fit.</summary>
+    /// <summary>
+    /// Builds the header from an activity's trace state and baggage. A trace state or baggage item that exceeds its length limit is
+    /// omitted.
+    /// </summary>
     public static string HeaderOf(Activity span)
     {
         var state = StateOf(span.TraceStateString) is { } text && JobText.Fits(text, JobLimits.TextLength) && System.Text.Ascii.IsValid(text) ? text : "";
         var items = "";
         foreach (var (key, value) in span.Baggage.DistinctBy(static item => item.Key, StringComparer.Ordinal))
         {
-            if (key?.Length + value?.Length < MaxLength && $"{items}{Uri.EscapeDataString(key!)}:{Uri.EscapeDataString(value!)};" is { Length: <= MaxLength } longer) // a null length fails the comparison
+            if (key?.Length + value?.Length < MaxLength && $"{items}{Uri.EscapeDataString(key!)}:{Uri.EscapeDataString(value!)};" is { Length: <= MaxLength } longer) // a null key or value makes the first comparison false
                 items = longer;
         }
 
         return items.Length == 0 ? state : $"{state},{Member}{items}".TrimStart(',');
     }
 
-    /// <summary>Returns a header without its baggage, or null if nothing else is in it.</summary>
+    /// <summary>Returns the header with the baggage removed, or null if the header contains nothing else.</summary>
     public static string? StateOf(string? header) => string.Join(',', MembersOf(header, isBaggage: false)) is { Length: > 0 } state ? state : null;
 
     public static void Restore(string? header, Activity? span)

@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// The calls of the application and of its handlers.
+// The methods that the application and its job handlers call.
 internal sealed partial class JobDriver
 {
     private Completion? _lastCall;
@@ -16,7 +16,7 @@ internal sealed partial class JobDriver
     public ValueTask<int> OperateAsync(Operation operation, CancellationToken cancellationToken) =>
         CallAsync(new Call(Context.Scheduler, cancellationToken) { Operation = operation }, cancellationToken);
 
-    /// <summary>Runs a worker until it is canceled or the queue is closed, and until its handlers have returned.</summary>
+    /// <summary>Runs a worker until the token is canceled or the queue is closed, and then waits for the running handlers to return.</summary>
     public async Task ProcessAsync(JobWorker worker, CancellationToken cancellationToken)
     {
         lock (Gate)
@@ -40,7 +40,10 @@ internal sealed partial class JobDriver
             throw failure;
     }
 
-    /// <summary>Reports a result from within a handler, and waits until the queue has recorded it or the job is lost.</summary>
+    /// <summary>
+    /// Settles a job (reports its result) from within a running handler. Returns true once the queue has recorded the result, or false if
+    /// this process has lost its lease on the job.
+    /// </summary>
     public ValueTask<bool> SettleAsync(JobExecution execution, Outcome outcome, TimeSpan delay, string error)
     {
         var settled = new Completion<bool>(Context.Scheduler);
@@ -57,7 +60,9 @@ internal sealed partial class JobDriver
         return settled.WaitAsync();
     }
 
-    /// <summary>Reports the result of a handler that has returned, unless it has reported one itself.</summary>
+    /// <summary>
+    /// Called when a handler has returned. Reports the given result, unless the handler has already reported a result explicitly.
+    /// </summary>
     public void Finish(LocalAttempt attempt, Outcome outcome, TimeSpan delay, string error)
     {
         lock (Gate)
@@ -65,7 +70,7 @@ internal sealed partial class JobDriver
             _session.Settle(attempt, outcome, delay, error);
             _session.OnHandlerReturned(attempt);
             if (IsClosed)
-                OnClosed(); // the loop has exited
+                OnClosed(); // the driver's loop has exited, so do the cleanup here
         }
 
         Wake();
@@ -93,7 +98,8 @@ internal sealed partial class JobDriver
             _session.Submit(call, Context.Now);
             _lastCall = call.Done;
 
-            // While a command is in flight, the loop has nothing to do for a new call.
+            // While a command is in flight, the driver's loop cannot send a new call. Wake the loop only if the call has already failed or
+            // could time out before the next periodic check.
             shouldWake = !IsSending || call.Result is not null || Options.WriteTimeout < CheckInterval;
         }
 

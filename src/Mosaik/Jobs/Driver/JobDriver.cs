@@ -9,10 +9,10 @@ using Mosaik.Services.Driver.Sessions;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>Owns the session and the replica of one work queue on this node.</summary>
+/// <summary>Runs one work queue on this node. Owns this process's client session and the local replica of the queue's state.</summary>
 internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyncDisposable
 {
-    // The loop checks the timeouts of new calls and records the gauges at this interval.
+    // The interval at which the loop checks new calls for timeouts and updates the metrics.
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(5);
@@ -27,7 +27,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         (Identity, Options, Logger) = (identity, options, logger);
         Telemetry = new JobTelemetry(Context, Name);
         var admission = new Admission(options.MaxBytes, (long)options.DeduplicationWindow.TotalMilliseconds, [.. options.ConsumerGroups]);
-        var id = $" ({Context.LocalId:S})"; // replicas on one host have the same name
+        var id = $" ({Context.LocalId:S})"; // distinguishes replicas with the same host name
         var node = JobText.Shorten(Context.LocalName, JobLimits.NameLength - id.Length) + id;
         _session = new JobSessionCore(Context.Random.NextUInt64(), new SessionSettings(node, options.Lease, options.WriteTimeout, admission));
         Start(groups.Join(identity.Key, new WorkQueue(this), group));
@@ -39,7 +39,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
     public WorkQueueOptions Options { get; }
 
-    /// <summary>Shows payloads to operators.</summary>
+    /// <summary>Converts payloads to JSON for display to operators.</summary>
     public required JsonForm PayloadForm { get; init; }
 
     public ILogger Logger { get; }
@@ -50,7 +50,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
     protected override TimeSpan NextBatchAt => _session.NextCommand;
 
-    /// <summary>Reads the local replica. The result must not refer to its mutable parts.</summary>
+    /// <summary>Reads the local replica under the lock. The result must not reference mutable parts of the replica.</summary>
     public T Read<T>(Func<JobTableCore, T> read)
     {
         lock (Gate)
@@ -60,7 +60,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     public WorkQueueStatistics GetStatistics() =>
         Read(table => new WorkQueueStatistics { Bytes = table.Bytes, MaxBytes = Options.MaxBytes, ConsumerGroups = JobReports.Statistics(table, WallTime) });
 
-    /// <summary>Stops the workers, which return their jobs, and leaves the group.</summary>
+    /// <summary>Stops the workers, which return their unfinished jobs to the queue, and leaves the Raft group.</summary>
     public async ValueTask DisposeAsync()
     {
         JobWorker[] workers;
@@ -76,7 +76,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         await Completion.ConfigureAwait(false);
     }
 
-    /// <summary>Waits until the workers of a handle have stopped, or for the stop timeout.</summary>
+    /// <summary>Waits until the workers started by the given queue handle have stopped, for at most <see cref="StopTimeout"/>.</summary>
     public async Task WaitForWorkersAsync(object owner)
     {
         var workers = Read(_ => _session.Workers.Cast<JobWorker>().Where(worker => worker.Owner == owner).ToArray());
@@ -122,7 +122,10 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         Telemetry.Record(new WorkQueueStatistics());
     }
 
-    /// <summary>Runs under the lock, so it only schedules the application's code.</summary>
+    /// <summary>
+    /// Performs the actions that the session has requested. The caller holds the lock, so application code is scheduled rather than called
+    /// directly.
+    /// </summary>
     private void RunEffects()
     {
         var effects = _session.Effects;
@@ -153,7 +156,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         Wake();
     }
 
-    /// <summary>The state machine. Status reports show its name.</summary>
+    /// <summary>The queue's state machine. Its class name appears in status reports.</summary>
     [WireName(QueueType.MachineName)]
     private sealed class WorkQueue(JobDriver driver)
         : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<JobCommand>
@@ -181,12 +184,12 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             driver.Wake();
         }
 
-        // Workers renew their leases and declare their schedules even if nobody uses the queue.
+        // A command without new jobs is housekeeping: workers renew their leases and register their schedules even if the queue is unused.
         public bool IsHousekeeping(ReadOnlySpan<byte> command) => CommandCodec.TryDecode(command, out var decoded) && decoded.Jobs is [];
 
         public Unit Query(Unit query) => query;
 
-        // Only the group's loop changes the table, so it needs no lock to read it.
+        // No lock is needed: this method runs on the group's loop, which is the only writer of the table.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => driver._session.Table.Save();
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));

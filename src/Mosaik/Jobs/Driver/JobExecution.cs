@@ -4,11 +4,12 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>Runs the handler of one attempt, and turns its outcome into a settlement.</summary>
+/// <summary>Runs the handler for one attempt of a job, and settles the attempt by reporting the outcome to the queue.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "the source has no timer, and may be canceled after the handler has returned")]
 internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWorker worker)
 {
-    // A job that this release cannot read is offered again for about an hour, which outlasts a rolling update.
+    // A worker declines a job that its release cannot deserialize, and the job is redelivered. This limit allows redelivery for about an
+    // hour, which is longer than a rolling update takes.
     private const int MaxDeclines = 72;
 
     private readonly CancellationTokenSource _stop = new();
@@ -18,7 +19,10 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
 
     public StoredJob Job => attempt.Assignment.Job;
 
-    /// <summary>Not null if the handler has reported a result itself. It is set under the driver's lock.</summary>
+    /// <summary>
+    /// Set if the handler has reported a result explicitly; completes with whether the queue recorded that result. Assigned under the
+    /// driver's lock.
+    /// </summary>
     public Completion<bool>? Settled { get; set; }
 
     private string Group => worker.Offer.Group;
@@ -79,7 +83,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
         catch (Exception error)
         {
-            // Many libraries report cancellation with their own exception types, so no exception after a cancellation fails the attempt.
+            // An exception thrown after cancellation does not count as a failed attempt, because many libraries report cancellation with
+            // their own exception types.
             if (!attempt.IsCanceled || attempt.IsLost)
                 _failure ??= (error.GetType().FullName, error.Message);
             if (Settled is null && !attempt.IsCanceled)

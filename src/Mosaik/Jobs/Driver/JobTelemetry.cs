@@ -44,7 +44,9 @@ internal sealed class JobTelemetry
         Tracing.End(span, error);
     }
 
-    /// <summary>Starts the span of an attempt as a child of the enqueuer's span, and makes it the current span of the caller.</summary>
+    /// <summary>
+    /// Starts the span for a job attempt as a child of the span that enqueued the job, and sets the new span as <c>Activity.Current</c>.
+    /// </summary>
     public Activity? StartProcess(Assignment attempt)
     {
         var tags = TagsOf("process", attempt.Group);
@@ -68,7 +70,7 @@ internal sealed class JobTelemetry
         Tracing.End(span);
     }
 
-    /// <summary>Records the gauges. Those of a consumer group that no longer exists are set to zero.</summary>
+    /// <summary>Records the gauges. The gauges of removed consumer groups are set to zero.</summary>
     public void Record(WorkQueueStatistics statistics)
     {
         _size.Record(statistics.Bytes, TagsOf(null));

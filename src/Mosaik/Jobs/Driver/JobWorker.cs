@@ -3,14 +3,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>A worker with its handler.</summary>
-/// <param name="options">Its options.</param>
-/// <param name="prepare">Deserializes a job, or throws, and returns the call of the handler.</param>
+/// <summary>A local worker together with the application's job handler.</summary>
+/// <param name="options">The worker's options.</param>
+/// <param name="prepare">Deserializes a job and returns a delegate that invokes the handler. Throws if the job cannot be deserialized.</param>
 /// <param name="scheduler">The node's scheduler.</param>
 internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, Func<CancellationToken, Task>> prepare, TaskScheduler scheduler)
     : LocalWorker(new Offer(options.ConsumerGroup, options.Concurrency, options.MaxCrashes))
 {
-    /// <summary>The handle that has started the worker.</summary>
+    /// <summary>The work queue handle that started this worker.</summary>
     public object? Owner { get; init; }
 
     public WorkerOptions Options => options;

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>What work queues log: event ids 55xx.</summary>
+/// <summary>Log messages for work queues (event ids 55xx).</summary>
 internal static partial class JobsLog
 {
     [LoggerMessage(5500, LogLevel.Warning, "Work queue {Queue}: attempt {Attempt} of job {Job} failed in consumer group {ConsumerGroup}. The job is retried in {Delay}.")]

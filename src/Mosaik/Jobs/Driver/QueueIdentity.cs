@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>The name of a work queue, and the wire name of its format or, with postcard, of its payload type.</summary>
+/// <summary>
+/// Identifies a work queue. With the Postcard serialization format, <c>Type</c> is the wire name of the payload type. With any other
+/// format, <c>Type</c> is the wire name of the format.
+/// </summary>
 internal sealed record QueueIdentity(string Name, string Type)
 {
     public GroupKey Key => GroupKey.FromName(StoreId.From(Name));

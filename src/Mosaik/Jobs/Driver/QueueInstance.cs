@@ -5,14 +5,17 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>Holds the driver and the payload codec that all handles of a work queue share on this node. The CLI has no codec.</summary>
+/// <summary>
+/// Holds the driver and the payload codec that all handles of a work queue share on this node. The codec is null in the CLI, which does not
+/// know the payload type.
+/// </summary>
 internal sealed class QueueInstance(ServiceDefinition definition, ValueCodec? values) : ServiceInstance(definition)
 {
     public JobDriver Driver { get; set; } = null!; // set before a handle exists
 
     public ValueCodec? Values => values;
 
-    public override ExportedState? Export() => Driver?.Read(static table => table.IsUnloaded ? null : QueueType.Export(table)); // an operator may ask before Driver is set
+    public override ExportedState? Export() => Driver?.Read(static table => table.IsUnloaded ? null : QueueType.Export(table)); // Driver may not be set yet
 
     public override ValueTask CloseAsync() => Driver.DisposeAsync();
 }

@@ -4,14 +4,15 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Driver;
 
 /// <summary>
-/// Proposes the occurrences of a schedule. Every replica that declares the job does so, and the state machine accepts each occurrence once.
-/// The queue stores no schedule, so a release that no longer declares the job stops it.
+/// Enqueues a job for each occurrence of a schedule. Every replica that declares the recurring job submits each occurrence, and the state
+/// machine accepts only the first submission. The queue does not evaluate schedules itself, so deploying a release that no longer declares
+/// the job stops the job.
 /// </summary>
-/// <param name="driver">The queue.</param>
+/// <param name="driver">The work queue's driver.</param>
 /// <param name="name">The name of the recurring job.</param>
-/// <param name="definition">The text of its schedule.</param>
+/// <param name="definition">The schedule as a string, used to detect schedule changes.</param>
 /// <param name="nextAfter">Returns the first occurrence after a time, or null if there is none.</param>
-/// <param name="bodyOf">Returns the job for an occurrence.</param>
+/// <param name="bodyOf">Returns the encoded job body for an occurrence.</param>
 internal sealed class RecurringJob(
     JobDriver driver, string name, string definition, Func<DateTimeOffset, DateTimeOffset?> nextAfter, Func<DateTimeOffset, byte[]> bodyOf)
 {
@@ -33,7 +34,8 @@ internal sealed class RecurringJob(
             }
             catch (Exception error) when (error is not OutOfMemoryException && !cancellationToken.IsCancellationRequested)
             {
-                // This includes the application's factory, which would otherwise stop the schedule on all replicas.
+                // Also catch exceptions from the application's payload factory, because they would otherwise stop the schedule on every
+                // replica.
                 JobsLog.OccurrenceDelayed(driver.Logger, error, driver.Name, name);
                 sleep = MaxSleepMs;
             }
@@ -42,7 +44,9 @@ internal sealed class RecurringJob(
         }
     }
 
-    /// <summary>Returns the milliseconds until the next step.</summary>
+    /// <summary>
+    /// Registers the schedule, or enqueues the next occurrence if it is due. Returns the delay before the next call, in milliseconds.
+    /// </summary>
     private async Task<long> StepAsync(CancellationToken cancellationToken)
     {
         var (last, time) = driver.Read(table => (table.FindSchedule(name), table.Time));
@@ -53,7 +57,7 @@ internal sealed class RecurringJob(
             return 1;
         }
 
-        // A changed schedule does not catch up on occurrences from before it was deployed.
+        // If the schedule has changed, skip the occurrences that precede the deployment of the new schedule.
         var after = last.Definition == definition ? last.At : Math.Max(last.At, declaredAt);
         if (nextAfter(DateTimeOffset.FromUnixTimeMilliseconds(after)) is not { } next)
             return MaxSleepMs;
@@ -62,7 +66,8 @@ internal sealed class RecurringJob(
             return Math.Min(remaining, MaxSleepMs);
         await driver.EnqueueAsync(new NewJob(bodyOf(next), 0, new Occurrence(name, definition, at)), cancellationToken).ConfigureAwait(false);
 
-        // The occurrence is ignored if it is not yet due by the leader's clock.
+        // The queue ignores an occurrence that is not due yet on the leader's clock. In that case, wait for the remaining time and try
+        // again.
         return Math.Clamp(at - driver.Read(static table => table.Time), 1, MaxSleepMs);
     }
 }

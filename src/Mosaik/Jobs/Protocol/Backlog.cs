@@ -1,7 +1,10 @@
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The jobs of one consumer group that no worker holds, and the ownership of its ordering keys.</summary>
-/// <remarks>A job that becomes due takes its key, or is blocked behind the key's owner. It owns the key through all its retries.</remarks>
+/// <summary>The jobs of one consumer group that are not assigned to a worker. Also tracks which ordering keys are in use.</summary>
+/// <remarks>
+/// Jobs with the same ordering key run one at a time. When a job becomes due, it acquires its key, or is blocked if another job owns the
+/// key. A job keeps its key across retries.
+/// </remarks>
 internal sealed class Backlog(GroupTotals totals)
 {
     private readonly PriorityQueue<StoredJob, StoredJob> _delayed = new(StoredJob.ByDueTime), _ready = new(StoredJob.ByDueTime);
@@ -13,7 +16,7 @@ internal sealed class Backlog(GroupTotals totals)
 
     public string Name => Totals.Name;
 
-    /// <summary>The jobs that are ready, and have been held by a process whose lease expired.</summary>
+    /// <summary>Ready jobs that were previously interrupted because the lease of the process running them expired.</summary>
     public SortedSet<StoredJob> Interrupted { get; } = new(StoredJob.ByDueTime);
 
     public SortedDictionary<long, StoredJob> Dead { get; } = [];
@@ -26,12 +29,12 @@ internal sealed class Backlog(GroupTotals totals)
 
     public long NextDue => DueOf(_delayed);
 
-    /// <summary>When the longest-waiting job became due, or <see cref="long.MaxValue"/>.</summary>
+    /// <summary>When the longest-waiting job became due, or <see cref="long.MaxValue"/> if no job is waiting.</summary>
     public long OldestDue => _blocked.Values.Select(static waiters => waiters.Peek().DueAt).Append(DueOf(_ready)).Append(Interrupted.Min?.DueAt ?? long.MaxValue).Min();
 
     public void Add(StoredJob job, long now)
     {
-        // A job must not overtake the due jobs that Promote has left for the next command.
+        // Promote moves a limited number of jobs per call, so due jobs may remain in the delayed queue. A new job must not overtake them.
         if (job.DueAt > now || NextDue <= now)
             _delayed.Enqueue(job, job);
         else
@@ -47,7 +50,7 @@ internal sealed class Backlog(GroupTotals totals)
 
     public StoredJob TakeReady() => Take(_ready);
 
-    /// <summary>Passes the key of a completed or dead job to the next job that waits for it.</summary>
+    /// <summary>Releases the ordering key of a completed or dead-lettered job, and unblocks the next job with that key.</summary>
     public void ReleaseKey(StoredJob job)
     {
         if (!HasKey(job) || !_ownedKeys.Remove(job.Body) || !_blocked.Remove(job.Body, out var waiters))
@@ -55,14 +58,14 @@ internal sealed class Backlog(GroupTotals totals)
         var next = waiters.Dequeue();
         _blockedCount--;
         if (waiters.Count > 0)
-            _blocked.Add(next.Body, waiters); // the old entry would keep the finished job's body alive
+            _blocked.Add(next.Body, waiters); // re-key the entry so that the finished job's body can be collected
         Admit(next);
     }
 
-    /// <summary>Returns false if another job owns the key.</summary>
+    /// <summary>Acquires the job's ordering key, if the job has one. Returns false if another job owns the key.</summary>
     public bool TryOwnKey(StoredJob job) => !HasKey(job) || _ownedKeys.Add(job.Body);
 
-    /// <summary>Copies the references to all jobs. Blocked jobs keep their order.</summary>
+    /// <summary>Returns a shallow copy of all job lists. Blocked jobs keep their order.</summary>
     public (JobPlace Place, StoredJob[] Jobs)[] Copy() =>
     [
         (JobPlace.Delayed, [.. _delayed.UnorderedItems.Select(static item => item.Element)]),
@@ -71,7 +74,9 @@ internal sealed class Backlog(GroupTotals totals)
         (JobPlace.Dead, [.. Dead.Values]),
     ];
 
-    /// <summary>Releases the waiting and delayed jobs. Their counts stay, so that the statistics do not report an empty queue.</summary>
+    /// <summary>
+    /// Drops the waiting and delayed jobs to free memory. The counts are preserved, so that the statistics do not report an empty queue.
+    /// </summary>
     public void Unload()
     {
         (_blockedCount, _unloadedDelayed) = (_blockedCount + _ready.Count, Delayed);
@@ -81,7 +86,7 @@ internal sealed class Backlog(GroupTotals totals)
         _ownedKeys.Clear();
     }
 
-    /// <summary>Adds a job of a snapshot.</summary>
+    /// <summary>Adds a job that was loaded from a snapshot.</summary>
     public void Restore(JobPlace place, StoredJob job)
     {
         if (place == JobPlace.Ready || (place == JobPlace.Delayed && job.History is not null))

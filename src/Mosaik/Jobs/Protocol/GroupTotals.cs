@@ -2,12 +2,15 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The name and counters of a consumer group. Rates are replicated state, so that a CLI that has just joined knows them too.</summary>
+/// <summary>
+/// The name and counters of a consumer group. The samples for computing rates are part of the replicated state, so that the CLI can show
+/// rates immediately after it joins.
+/// </summary>
 internal sealed record GroupTotals
 {
     private const long SampleIntervalMs = 30_000;
 
-    /// <summary>Empty for the backlog of a queue that has no consumer group yet.</summary>
+    /// <summary>The group's name. Empty for the placeholder group that collects jobs until the first consumer group is created.</summary>
     public string Name { get; set; } = "";
 
     public long Enqueued { get; set; }
@@ -23,7 +26,7 @@ internal sealed record GroupTotals
 
     public TotalsSample Newer { get; set; }
 
-    /// <summary>Keeps <see cref="Older"/> between 30 and 60 seconds in the past.</summary>
+    /// <summary>Takes a new sample of the counters if one is due, so that <see cref="Older"/> stays between 30 and 60 seconds old.</summary>
     public void Sample(long now)
     {
         if (now - Newer.At < SampleIntervalMs)
@@ -33,6 +36,6 @@ internal sealed record GroupTotals
     }
 }
 
-/// <summary>The counters of a consumer group at an agreed time.</summary>
+/// <summary>The counters of a consumer group at one point in time, measured on the queue's replicated clock.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct TotalsSample(long At, long Enqueued, long Completed, long Failed);

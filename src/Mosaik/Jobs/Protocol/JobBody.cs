@@ -3,7 +3,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The immutable content of a job, in one array so that a backlog needs little memory. An empty header is absent.</summary>
+/// <summary>
+/// A view of a job's immutable headers and payload, which are stored in a single byte array to save memory. An empty header means that the
+/// header is not set.
+/// </summary>
 internal readonly ref struct JobBody
 {
     private const int MaxHeaderBytes = 3 * JobLimits.TextLength;

@@ -4,7 +4,10 @@ using PolyType;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The only command of a work queue: everything that one process has to submit (docs/protocol/jobs.md#commands).</summary>
+/// <summary>
+/// The single command type of a work queue. One command batches all pending requests and job results of one process
+/// (docs/protocol/jobs.md#commands).
+/// </summary>
 /// <remarks>Each command carries the settings that apply to its requests, so releases with different settings can share a queue.</remarks>
 [GenerateShape]
 internal sealed partial record JobCommand(
@@ -23,36 +26,40 @@ internal sealed partial record JobCommand(
             && job.Occurrence is null or { Name.Length: <= JobLimits.NameLength, Definition.Length: <= JobLimits.TextLength, At: >= 0 })
         && Array.TrueForAll(Operations, static item => item is { Verb: <= Verb.AddSchedule, Name.Length: <= JobLimits.NameLength, Definition.Length: <= JobLimits.TextLength });
 
-    // The handle also rejects invisible characters. That check depends on the runtime's Unicode version, so replicas must not repeat it.
+    // The public API also rejects invisible characters. That check is omitted here, because it depends on the runtime's Unicode version and
+    // could give different results on different replicas.
     private static bool IsName(string text) => text.Length is > 0 and <= JobLimits.NameLength;
 }
 
-/// <summary>Renews the sender's lease, and replaces its list of workers.</summary>
+/// <summary>A heartbeat that renews the sender's lease and replaces the sender's list of workers.</summary>
 /// <param name="Node">The name of the sender, for operators.</param>
 /// <param name="Renewal">The sender's monotonic time in ticks.</param>
-/// <param name="LeaseMs">The duration of its lease.</param>
-/// <param name="Offers">Its workers.</param>
+/// <param name="LeaseMs">The duration of the sender's lease.</param>
+/// <param name="Offers">The sender's workers.</param>
 internal sealed record Presence(string Node, long Renewal, long LeaseMs, Offer[] Offers);
 
-/// <summary>A worker, which may hold up to <c>Slots</c> jobs of a consumer group.</summary>
+/// <summary>A worker's offer to run up to <c>Slots</c> jobs of a consumer group concurrently.</summary>
 internal readonly record struct Offer(string Group, int Slots, int MaxCrashes);
 
-/// <summary>The sender's settings for new jobs, and the consumer groups that must exist.</summary>
+/// <summary>
+/// The sender's settings for admitting new jobs: the queue size limit, the deduplication window, and the consumer groups to create if they
+/// do not exist.
+/// </summary>
 internal sealed record Admission(long MaxBytes, long IdWindowMs, string[] Groups);
 
-/// <summary>The result of the attempt with a fencing token.</summary>
+/// <summary>The result of a job attempt. The fencing token identifies the attempt.</summary>
 internal readonly record struct Settlement(long Token, Outcome Outcome, long DelayMs, string Error);
 
 /// <summary>A job to enqueue. <c>Occurrence</c> is null unless the job is recurring.</summary>
 internal readonly record struct NewJob(byte[] Body, long DelayMs, Occurrence? Occurrence);
 
-/// <summary>A point in time of a recurring job. <c>Definition</c> is the text of its schedule.</summary>
+/// <summary>One scheduled run of a recurring job. <c>Definition</c> is the schedule as a string.</summary>
 internal sealed record Occurrence(string Name, string Definition, long At);
 
 /// <summary>An administrative request. For dead letters, an empty name selects all consumer groups and the number 0 selects all jobs.</summary>
 internal sealed record Operation(Verb Verb, string Name, long Number, string Definition);
 
-/// <summary>Expires a lease, unless it was renewed after the named renewal.</summary>
+/// <summary>Expires a session's lease, unless the session has renewed the lease since the timestamp <c>Renewal</c>.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Expiration(ulong Session, long Renewal);
 
@@ -65,7 +72,7 @@ internal sealed partial record JobReply(int[] Results)
 
     public const int Accepted = 1, Full = -1, TooManyGroups = -2, GroupInUse = -3;
 
-    /// <summary>Results that a session produces itself when a request times out.</summary>
+    /// <summary>Results that the local session, rather than the state machine, reports when a request times out.</summary>
     public const int NotSubmitted = -4, Unknown = -5;
 }
 

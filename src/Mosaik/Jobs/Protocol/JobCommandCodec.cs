@@ -5,7 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>Postcard with a check of the bounds, so that the leader rejects a command that the state machine could not apply.</summary>
+/// <summary>
+/// Serializes commands in the Postcard format. Decoding also validates the command's limits, so that the leader rejects a command that the
+/// state machine could not apply.
+/// </summary>
 internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
 {
     private readonly PostcardDatumCodec<JobCommand> _postcard = new() { Form = PostcardForm.Canonical };

@@ -1,15 +1,18 @@
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>What the driver of a <see cref="JobSessionCore"/> must do. The driver clears the lists.</summary>
+/// <summary>The actions that a <see cref="JobSessionCore"/> asks its driver to perform. The driver clears the lists afterwards.</summary>
 internal sealed class JobEffects
 {
     /// <summary>The attempts whose handler must start.</summary>
     public List<LocalAttempt> Started { get; } = [];
 
-    /// <summary>The attempts whose handler must be canceled. An attempt is listed again if it is lost while its worker stops.</summary>
+    /// <summary>
+    /// The attempts whose handler must be canceled. An attempt that was canceled because its worker is stopping is listed a second time if
+    /// the lease on the job is then lost.
+    /// </summary>
     public List<LocalAttempt> Canceled { get; } = [];
 
-    /// <summary>The attempts whose settlement was accepted or ignored.</summary>
+    /// <summary>The attempts whose reported result the queue has processed, by either accepting or ignoring it.</summary>
     public List<LocalAttempt> Settled { get; } = [];
 
     public List<JobRequest> Answered { get; } = [];

@@ -1,6 +1,9 @@
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>Remembers the id of a job while any consumer group has the job, and for the deduplication window after that.</summary>
+/// <summary>
+/// Tracks job ids for deduplication. An id is retained while the job remains in any consumer group, and then for the duration of the
+/// deduplication window.
+/// </summary>
 internal sealed class JobIds
 {
     private readonly Dictionary<string, KnownId> _known = new(StringComparer.Ordinal);
@@ -41,8 +44,10 @@ internal sealed class JobIds
     public KnownId[] ToArray() => [.. _known.Values];
 }
 
-/// <summary>A remembered id.</summary>
+/// <summary>A job id that is retained for deduplication.</summary>
 /// <param name="Id">The id.</param>
-/// <param name="Copies">How many consumer groups have its job.</param>
-/// <param name="Time">The deduplication window while copies exist; afterwards, the time at which the id expires.</param>
+/// <param name="Copies">The number of consumer groups that still contain the job.</param>
+/// <param name="Time">
+/// The length of the deduplication window while <paramref name="Copies"/> is above zero; otherwise the time at which the id expires.
+/// </param>
 internal readonly record struct KnownId(string Id, int Copies, long Time);

@@ -1,12 +1,12 @@
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The bounds of a work queue. They are part of the state machine, so all members must agree on them.</summary>
+/// <summary>The limits of a work queue. They affect the state machine's behavior, so all members must use the same values.</summary>
 internal static class JobLimits
 {
     public const int PayloadBytes = 1024 * 1024;
     public const int NameLength = 64;
 
-    /// <summary>The length of an id, a key, a schedule or a trace state.</summary>
+    /// <summary>The maximum length of a job id, an ordering key, a schedule or a trace state.</summary>
     public const int TextLength = 512;
 
     public const int ErrorLength = 2000;
@@ -14,10 +14,13 @@ internal static class JobLimits
     public const int Schedules = 1024;
     public const int Concurrency = 1024;
 
-    /// <summary>The length of each list in a command, and the delayed jobs that one command makes ready in each consumer group.</summary>
+    /// <summary>
+    /// The maximum length of each list in a command. Also the maximum number of delayed jobs per consumer group that become ready when one
+    /// command is applied.
+    /// </summary>
     public const int BatchItems = 1024;
 
-    /// <summary>The bytes that a job or a remembered id is charged in addition to its content.</summary>
+    /// <summary>The fixed overhead in bytes that each job and each deduplication id adds to the queue's size.</summary>
     public const int Overhead = 128;
 
     public const long LeaseMs = TimeSpan.MillisecondsPerDay;

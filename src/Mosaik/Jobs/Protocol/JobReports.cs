@@ -14,7 +14,10 @@ internal static class JobReports
             .Select(static item => new JobRow(item.Attempt.Group, item.Attempt.Job, DateTimeOffset.FromUnixTimeMilliseconds(item.Attempt.StartedAt), item.Node)),
     ];
 
-    /// <summary>The first dead letters by number, of one consumer group or of all.</summary>
+    /// <summary>
+    /// Returns the dead letters with the lowest job numbers, from one consumer group or, if <paramref name="group"/> is null, from all
+    /// groups.
+    /// </summary>
     public static JobRow[] Dead(JobTableCore table, string? group, int limit) =>
     [
         .. table.Groups.Where(backlog => group is null || backlog.Name == group)
@@ -44,7 +47,9 @@ internal static class JobReports
     }
 }
 
-/// <summary>A running job with its node, or a dead letter.</summary>
+/// <summary>
+/// A report row for a running job or a dead letter. <c>Node</c> is the node that runs the job, and is empty for a dead letter.
+/// </summary>
 internal sealed record JobRow(string Group, StoredJob Job, DateTimeOffset Since, string Node)
 {
     public string? Id => JobBody.TextOf(new JobBody(Job.Body).Id);

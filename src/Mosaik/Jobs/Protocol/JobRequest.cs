@@ -2,14 +2,14 @@ using Mosaik.Services.Protocol.Sessions;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>A call of this process: an operation if it has one, and otherwise a job to enqueue.</summary>
+/// <summary>A local request to the work queue: an administrative operation if <c>Operation</c> is set, and otherwise a job to enqueue.</summary>
 internal class JobRequest : SessionRequest
 {
     public NewJob Job { get; init; }
 
     public Operation? Operation { get; init; }
 
-    /// <summary>A constant of <see cref="JobReply"/> or a count; null while the request is open.</summary>
+    /// <summary>A result code from <see cref="JobReply"/>, or the number of affected jobs. Null while the request is pending.</summary>
     public int? Result { get; set; }
 
     public override bool IsAnswered => Result is not null;

@@ -1,6 +1,7 @@
 namespace Mosaik.Jobs.Protocol;
 
-// The workers of this process. Their jobs are derived from the replica's state, so a snapshot needs no special handling.
+// Manages the workers of this process. Job assignments are read from the local replica's state rather than from events, so installing a
+// snapshot needs no special handling.
 internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
@@ -16,10 +17,10 @@ internal sealed partial class JobSessionCore
     private TimeSpan NextWorkerDeadline => _workers.Select(static worker => worker.LeavesAt ?? TimeSpan.MaxValue)
         .Append(_attempts.Exists(CanBeLost) ? _leases.ValidUntil : TimeSpan.MaxValue).Min();
 
-    /// <summary>Adds a worker. The process must have no other worker in its consumer group.</summary>
+    /// <summary>Adds a worker. This process must not already have a worker in the same consumer group.</summary>
     public void AddWorker(LocalWorker worker) => _workers.Add(worker);
 
-    /// <summary>Reports the result of an attempt. Returns false if it already has one.</summary>
+    /// <summary>Queues the result of a job attempt for sending. Returns false if a result was already reported for the attempt.</summary>
     public bool Settle(LocalAttempt attempt, Outcome outcome, TimeSpan delay = default, string error = "")
     {
         if (attempt.Settlement is not null)
@@ -29,7 +30,9 @@ internal sealed partial class JobSessionCore
         return true;
     }
 
-    /// <summary>Frees the slot of a handler that has returned. A job without a result goes back to the queue.</summary>
+    /// <summary>
+    /// Frees the concurrency slot of a handler that has returned. If no result was reported, the job is returned to the queue.
+    /// </summary>
     public void OnHandlerReturned(LocalAttempt attempt)
     {
         Settle(attempt, Outcome.Returned);
@@ -39,7 +42,8 @@ internal sealed partial class JobSessionCore
 
     private static bool CanBeLost(LocalAttempt attempt) => attempt is { Worker: not null, IsLost: false, IsAccepted: not true };
 
-    // A handler that continues after it has lost its job still occupies a slot.
+    // Returns the capacity that each worker offers to the queue. A handler that keeps running after its job was revoked still occupies a
+    // slot.
     private IEnumerable<Offer> Offers() => _workers.Where(static worker => !worker.IsStopping).Select(worker =>
         worker.Offer with { Slots = worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt is { IsHeld: false, IsLost: true }) });
 

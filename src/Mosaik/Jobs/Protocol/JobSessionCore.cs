@@ -5,12 +5,14 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// One process's side of a work queue (docs/protocol/jobs.md#sessions): it batches calls and results into commands, renews its lease, and
-/// starts and cancels the jobs that its replica assigns to it. All times are monotonic.
+/// One process's client session with a work queue (docs/protocol/jobs.md#sessions). The session batches requests and job results into
+/// commands, renews its lease, and starts and cancels the jobs that the replicated state assigns to this process. All <c>TimeSpan</c> times
+/// are from the local monotonic clock.
 /// </summary>
 /// <remarks>
-/// The driver calls <see cref="Advance"/> after every input and at the time that it returns. At <see cref="NextCommand"/> it takes a
-/// command, retries it until it is applied, and then calls <see cref="OnExecuted"/>.
+/// The driver calls <see cref="Advance"/> after every input, and again at the deadline that the method returns. When
+/// <see cref="NextCommand"/> is reached, the driver calls <see cref="TakeCommand"/>, retries the command until it is applied, and then
+/// calls <see cref="OnExecuted"/>.
 /// </remarks>
 internal sealed partial class JobSessionCore
 {
@@ -25,7 +27,8 @@ internal sealed partial class JobSessionCore
     private long _lastRenewal;
     private TimeSpan _appliedAt;
 
-    // Null unless this node leads. After an outage, the holders that are still alive get time to renew before their leases expire.
+    // The earliest time at which this node may expire leases, or null if this node is not the leader. A new leader waits for a grace
+    // period, so that live processes can renew their leases after an outage.
     private TimeSpan? _expiresFrom;
 
     public JobSessionCore(ulong id, SessionSettings settings)
@@ -40,7 +43,10 @@ internal sealed partial class JobSessionCore
 
     public JobEffects Effects { get; } = new();
 
-    /// <summary>When this process has a command to send. Only the leader sends commands for expirations and delayed jobs.</summary>
+    /// <summary>
+    /// The time at which this process next has a command to send. Only the leader sends commands in order to expire leases or to make
+    /// delayed jobs ready.
+    /// </summary>
     public TimeSpan NextCommand
     {
         get
@@ -59,7 +65,7 @@ internal sealed partial class JobSessionCore
         }
     }
 
-    /// <summary>Applies a committed command of any process to the local replica.</summary>
+    /// <summary>Applies a committed command, from this or another process, to the local replica.</summary>
     public void Apply(JobCommand command, long time, TimeSpan now)
     {
         Table.Apply(command, time);
@@ -101,10 +107,10 @@ internal sealed partial class JobSessionCore
             now >= _expiresFrom ? [.. _leases.GetExpired(now).Select(static lease => new Expiration(lease.Holder, lease.Renewal.Ticks))] : []);
     }
 
-    /// <summary>Returns the command in flight without the requests that have failed or were canceled since it was taken.</summary>
-    public JobCommand RebuildCommand() => _inFlight! with { Jobs = _requests.BuildJobs(), Operations = _requests.BuildOperations() }; // only that command is retried
+    /// <summary>Rebuilds the in-flight command for a retry. Requests that have since failed or been canceled are replaced with no-ops.</summary>
+    public JobCommand RebuildCommand() => _inFlight! with { Jobs = _requests.BuildJobs(), Operations = _requests.BuildOperations() }; // called only while in flight
 
-    /// <summary>Handles the reply to the command in flight, which the local replica has applied.</summary>
+    /// <summary>Handles the reply to the in-flight command, after the local replica has applied that command.</summary>
     public void OnExecuted(TimeSpan now)
     {
         if (_inFlight is not { } command)
@@ -112,7 +118,7 @@ internal sealed partial class JobSessionCore
         _inFlight = null;
         if (Table.Sessions.ReplyTo(command.Number) is not { } reply)
         {
-            _requests.OnResults(default, now); // the settlements are sent again, which is harmless
+            _requests.OnResults(default, now); // no reply is available; resending the job results is harmless
             return;
         }
 
@@ -145,5 +151,5 @@ internal sealed partial class JobSessionCore
     }
 }
 
-/// <summary>The settings of a process.</summary>
+/// <summary>The settings of one process's session.</summary>
 internal sealed record SessionSettings(string Node, TimeSpan Lease, TimeSpan Timeout, Admission Admission);

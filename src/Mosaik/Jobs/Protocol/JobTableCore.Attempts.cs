@@ -2,12 +2,13 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Assigns jobs to workers, and handles the settlement or expiration of attempts.
+// Assigns jobs to workers, and handles reported job results (settlements) and expired leases. A holder is a process that has workers or
+// assigned jobs.
 internal sealed partial class JobTableCore
 {
     /// <summary>
-    /// After this many crashes, a job is suspected of causing them. A process holds only one suspect at a time, so that harmless suspects
-    /// can finish.
+    /// A job that was running during this many process crashes is suspected of causing them. A process is assigned only one suspect job at
+    /// a time, so that the real cause is isolated and the other suspects can finish.
     /// </summary>
     public const int SuspectCrashes = 2;
 
@@ -19,7 +20,7 @@ internal sealed partial class JobTableCore
             _holders.Add(session, holder = new Holder(session, presence));
         (holder.Presence, holder.SeenAt) = (presence, Time);
         foreach (var offer in presence.Offers)
-            TryAddGroup(offer.Group); // the sender notices a missing group, and fails its worker
+            TryAddGroup(offer.Group); // on failure, the sender sees that the group is missing and fails its worker
         return holder;
     }
 
@@ -42,7 +43,7 @@ internal sealed partial class JobTableCore
             history = settlement.Outcome == Outcome.Declined ? history with { Declines = history.Declines + 1 } : history with { Failures = history.Failures + 1 };
         }
 
-        // A job that is returned immediately keeps its place at the front.
+        // A job that is returned without a delay keeps its due time, and thus its position at the front of the queue.
         var dueAt = settlement is { Outcome: Outcome.Returned, DelayMs: 0 } ? job.DueAt : Time + settlement.DelayMs;
         if (settlement.Outcome == Outcome.Dead)
             DeadLetter(group, job, history with { Error = settlement.Error });
@@ -81,7 +82,8 @@ internal sealed partial class JobTableCore
 
     private void Dispatch(Backlog group, Holder? sender)
     {
-        // Only the sender is known to be alive. Another holder may have crashed already, and the job would be blamed for that.
+        // Assign previously interrupted jobs only to the sender of the current command, which is known to be alive. Any other process may
+        // have crashed already, and that crash would wrongly be counted against the job.
         if (group.Interrupted.Count > 0 && sender?.OfferFor(group.Name) is { } own)
             DispatchInterrupted(group, sender, own);
         if (!group.HasReady)
@@ -119,7 +121,8 @@ internal sealed partial class JobTableCore
 
     private void Assign(Holder holder, Offer offer, StoredJob job)
     {
-        // Tokens follow the clock, so that they also increase when a queue is restored from a backup or bootstrapped again.
+        // Fencing tokens are based on the clock, so that they keep increasing even if the queue is restored from a backup or bootstrapped
+        // again.
         _lastToken = Math.Max(_lastToken + 1, Time * 1000);
         holder.Running.Add(_lastToken, new Assignment(_lastToken, holder.Session, offer.Group, job, Time, offer.MaxCrashes));
     }

@@ -11,7 +11,7 @@ internal sealed partial class JobTableCore
     /// <summary>Whether <see cref="TryUnload"/> has dropped jobs, so that an export would be incomplete.</summary>
     public bool IsUnloaded { get; private set; }
 
-    /// <summary>Copies the references to all jobs now, and serializes them as the chunks are read.</summary>
+    /// <summary>Takes a shallow copy of the state immediately, and serializes the copy lazily as the chunks are enumerated.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         var head = new SavedHead(Time, _lastNumber, _lastToken, [.. _groups.Select(static group => group.Totals with { })], [.. _schedules.Values]);
@@ -32,7 +32,10 @@ internal sealed partial class JobTableCore
         return Sessions.Save().Concat(parts.SelectMany(static part => part, static (_, piece) => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(piece)));
     }
 
-    /// <summary>Fills a new table from a snapshot, and returns it. Each chunk is released when it has been read.</summary>
+    /// <summary>
+    /// Loads a snapshot into this empty table and returns the table. Each chunk is dequeued as it is read, so that it can be
+    /// garbage-collected.
+    /// </summary>
     public JobTableCore Load(Queue<ReadOnlyMemory<byte>> pieces)
     {
         for (var read = LoadSessions(pieces); read > 0; read--)
@@ -43,7 +46,9 @@ internal sealed partial class JobTableCore
         return this;
     }
 
-    /// <summary>Releases the jobs that no worker holds, because a snapshot will replace this table.</summary>
+    /// <summary>
+    /// Frees memory by dropping the jobs that are not assigned to a worker. Called when a snapshot is about to replace this table.
+    /// </summary>
     public bool TryUnload()
     {
         if (_jobBytes == 0)
@@ -89,7 +94,7 @@ internal sealed partial class JobTableCore
         {
             Require(piece.Group >= 0 && piece.Group < _groups.Count, job);
 
-            // The snapshot repeats a job for each consumer group, but in memory the groups share its body.
+            // The snapshot contains a separate copy of a job for each consumer group. Share the body among the copies to save memory.
             var isRepeated = _groups.Count > 1 && !bodies.TryAdd(job.Number, job.Body) && bodies[job.Number].AsSpan().SequenceEqual(job.Body);
             _groups[piece.Group].Restore(piece.Place, isRepeated ? job with { Body = bodies[job.Number] } : job);
             _jobBytes += job.CountBytes();
@@ -110,7 +115,10 @@ internal sealed record SavedHead(long Time, long LastNumber, long LastToken, Gro
 
 internal sealed record SavedHolder(ulong Session, Presence Presence, long SeenAt);
 
-/// <summary>A snapshot chunk. <see cref="Group"/> and <see cref="Place"/> apply to its <see cref="Jobs"/>.</summary>
+/// <summary>
+/// A snapshot chunk. <see cref="Group"/> (a consumer group index) and <see cref="Place"/> specify the list to which the <see cref="Jobs"/>
+/// belong.
+/// </summary>
 [GenerateShape]
 internal sealed partial record SavedPiece
 {

@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>The replicated state of a work queue (docs/protocol/jobs.md). Applying a command also assigns ready jobs to workers.</summary>
-/// <param name="promotionLimit">How many delayed jobs of a consumer group one command makes ready.</param>
+/// <param name="promotionLimit">The maximum number of delayed jobs per consumer group that become ready when one command is applied.</param>
 internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchItems)
 {
     private readonly List<Backlog> _groups = [];
@@ -16,27 +16,30 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
 
     public SessionTable Sessions { get; } = new();
 
-    /// <summary>The agreed time of the last command, in Unix milliseconds.</summary>
+    /// <summary>The leader's timestamp on the last applied command, in Unix milliseconds.</summary>
     public long Time { get; private set; }
 
-    /// <summary>The bytes that count against the limit.</summary>
+    /// <summary>The size of the queue, as counted against the <c>MaxBytes</c> limit.</summary>
     public long Bytes => _jobBytes + _ids.Bytes;
 
     public IReadOnlyList<Backlog> Groups => _groups;
 
     public IList<Holder> Holders => _holders.Values;
 
-    /// <summary>When the next delayed job is due, or <see cref="long.MaxValue"/>.</summary>
+    /// <summary>When the next delayed job is due, or <see cref="long.MaxValue"/> if there is no delayed job.</summary>
     public long NextDue => _groups.Count == 0 ? long.MaxValue : _groups.Min(static group => group.NextDue);
 
     public Holder? FindHolder(ulong session) => _holders.GetValueOrDefault(session);
 
     public Backlog? FindGroup(string name) => _groups.Find(group => group.Name == name);
 
-    /// <summary>The time up to which a recurring job has been enqueued, and the schedule that enqueued it last.</summary>
+    /// <summary>
+    /// Returns the progress of a recurring job: the time up to which occurrences have been enqueued, and the schedule that was used most
+    /// recently. Returns null if the job is unknown.
+    /// </summary>
     public Occurrence? FindSchedule(string name) => _schedules.GetValueOrDefault(name);
 
-    /// <summary>The bytes that a new job would be charged.</summary>
+    /// <summary>Returns the number of bytes that a new job would add to the queue's size.</summary>
     public long BytesOf(NewJob job) =>
         (Math.Max(1L, _groups.Count) * (JobLimits.Overhead + job.Body.Length)) + JobIds.BytesOf(JobBody.TextOf(new JobBody(job.Body).Id));
 
@@ -92,7 +95,7 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
         if (job.Occurrence is { } due && (due.At > Time || due.At <= FindSchedule(due.Name)?.At))
             return JobReply.Ignored;
 
-        // A small job must not overtake a larger one that did not fit.
+        // Once a job does not fit, reject the remaining jobs of the command too, so that a smaller job cannot overtake it.
         isFull = isFull || Bytes + BytesOf(job) > admission.MaxBytes;
         if (isFull)
             return JobReply.Full;
@@ -113,7 +116,10 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
         return JobReply.Accepted;
     }
 
-    /// <summary>Marks all occurrences up to now as enqueued, so that those of an outage run only once.</summary>
+    /// <summary>
+    /// Marks all occurrences of a recurring job up to the current time as enqueued. Occurrences that were missed during an outage therefore
+    /// result in a single run.
+    /// </summary>
     private void SetSchedule(string name, string definition)
     {
         if (_schedules.Count == JobLimits.Schedules && !_schedules.ContainsKey(name) && _schedules.Values.MinBy(static last => last.At) is { } oldest)

@@ -5,15 +5,17 @@ internal class LocalWorker(Offer offer)
 {
     public Offer Offer => offer;
 
-    /// <summary>How many of its handlers are running.</summary>
+    /// <summary>The number of handlers that this worker is currently running.</summary>
     public int Executing { get; set; }
 
     public bool IsStopping { get; set; }
 
-    /// <summary>Whether its consumer group could not be created.</summary>
+    /// <summary>Whether the queue could not create this worker's consumer group.</summary>
     public bool IsRejected { get; set; }
 
-    /// <summary>When a stopping worker stops waiting for the queue to confirm that it has returned its jobs.</summary>
+    /// <summary>
+    /// The deadline for a stopping worker. Until then, the worker waits for the queue to confirm that the worker's jobs have been returned.
+    /// </summary>
     public TimeSpan? LeavesAt { get; set; }
 }
 
@@ -22,20 +24,20 @@ internal sealed class LocalAttempt(Assignment assignment)
 {
     public Assignment Assignment => assignment;
 
-    /// <summary>The worker whose handler is running; null before and after.</summary>
+    /// <summary>The worker that is running the job's handler. Null before the handler starts and after it returns.</summary>
     public LocalWorker? Worker { get; set; }
 
-    /// <summary>Whether the table still assigns the job to this process.</summary>
+    /// <summary>Whether the replicated queue state still assigns the job to this process.</summary>
     public bool IsHeld { get; set; } = true;
 
     public bool IsCanceled { get; set; }
 
     public bool IsLost { get; set; }
 
-    /// <summary>The first result that was reported. Later ones are ignored.</summary>
+    /// <summary>The first result reported for this attempt. Later results are ignored.</summary>
     public Settlement? Settlement { get; set; }
 
-    /// <summary>Whether the table has accepted the settlement; null until that is known.</summary>
+    /// <summary>Whether the queue accepted the reported result. Null until the queue has replied.</summary>
     public bool? IsAccepted { get; set; }
 
     /// <summary>The driver's state for the attempt.</summary>

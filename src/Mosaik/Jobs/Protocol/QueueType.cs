@@ -6,7 +6,7 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The descriptor of work queues (docs/protocol/jobs.md#identity).</summary>
+/// <summary>The data type descriptor for work queues (docs/protocol/jobs.md#identity).</summary>
 internal sealed record QueueType() : DataType("work-queue", "value")
 {
     public const string MachineName = "mosaik::jobs";
@@ -17,11 +17,14 @@ internal sealed record QueueType() : DataType("work-queue", "value")
         AgreesOnTime = true,
         PrefersJson = true,
 
-        // The log duplicates the payloads in the backlog, so little of it is retained.
+        // Retain only a short log, because log entries duplicate the payloads that are already in the backlog.
         Sync = new(typeof(Unit)) { MachineName = MachineName, RetainedCommands = 10_000, RetainedBytes = 16 * 1024 * 1024 },
     };
 
-    /// <summary>Copies the references to all jobs now. They are sorted and converted as the items are read, outside the driver's lock.</summary>
+    /// <summary>
+    /// Takes a shallow copy of all jobs immediately. The jobs are sorted and converted lazily, when the result is enumerated outside the
+    /// driver's lock.
+    /// </summary>
     public static ExportedState Export(JobTableCore table)
     {
         List<(string Group, string State, StoredJob Job)> jobs =

@@ -4,18 +4,23 @@ using Mosaik.Services.Protocol.Sessions;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>Applies backpressure to the calls of a process. While the work queue is full, jobs wait in order and operations pass them.</summary>
-/// <param name="maxBytes">The limit of the work queue, which also bounds the calls that wait here.</param>
-/// <param name="timeout">How long a call may take.</param>
-/// <param name="answered">Receives each call when it has a result.</param>
+/// <summary>
+/// Queues this process's requests and applies backpressure. While the work queue is full, enqueue requests wait in order, and
+/// administrative operations bypass them.
+/// </summary>
+/// <param name="maxBytes">The work queue's size limit. It also limits the total size of the requests that wait here.</param>
+/// <param name="timeout">The timeout of each request.</param>
+/// <param name="answered">The list to which completed requests are added.</param>
 internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequest> answered)
 {
     private const int BatchBytes = 256 * 1024;
 
-    // Remembered ids expire only when a command is applied, so a full queue may have more room than the local replica shows.
+    // How often to retry while the work queue appears full. Deduplication ids expire only when a command is applied, so the retry itself
+    // may free enough space.
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(1);
 
-    // All releases ignore an occurrence that is not due, and the removal of a dead letter that does not exist.
+    // No-op replacements for canceled requests. All releases ignore a recurring job that is not due yet, and a request to remove a dead
+    // letter that does not exist.
     private static readonly NewJob NoJob = new(JobBody.Encode([]), 0, new Occurrence("", "", long.MaxValue));
     private static readonly Operation NoOperation = new(Verb.Remove, "", -1, "");
 
@@ -29,7 +34,7 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
     public void Add(JobRequest request, TimeSpan now)
     {
         if (_bytes == 0)
-            _probeAt = null; // no call that found the queue full is still pending
+            _probeAt = null; // no earlier request is still waiting for space
         (request.StartedAt, request.Timeout) = (now, timeout);
         _bytes += request.Bytes;
         if (request.Operation is null ? request.Bytes > maxBytes || _bytes > Math.Max(maxBytes, 64 * BatchBytes) : Operations.WaitingCount >= 64 * JobLimits.BatchItems)
@@ -38,7 +43,7 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
             (request.Operation is null ? Jobs : Operations).Add(request);
     }
 
-    /// <summary>When there is a request to send.</summary>
+    /// <summary>Returns the time at which the next request should be sent.</summary>
     public TimeSpan NextSend(JobTableCore table) =>
         Operations.WaitingCount > 0 ? TimeSpan.Zero
         : Jobs.Next is not { } first ? TimeSpan.MaxValue
@@ -46,7 +51,8 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
 
     public void Take(JobTableCore table, TimeSpan now)
     {
-        // The first job is sent even if it does not seem to fit, because only the state machine can decide that.
+        // Send the first job even if the local replica shows too little space, because only the state machine can decide whether the job
+        // fits.
         for (var (freeBytes, bytes) = (maxBytes - table.Bytes, 0); Jobs.BatchCount < JobLimits.BatchItems && bytes < BatchBytes && Jobs.Next is { } request; Jobs.TakeNext())
         {
             (freeBytes, bytes) = (freeBytes - table.BytesOf(request.Job), bytes + request.Bytes);
@@ -62,7 +68,10 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
 
     public Operation[] BuildOperations() => Operations.Build(static request => request.Operation ?? NoOperation, NoOperation);
 
-    /// <summary>Handles the results of the last <see cref="Take"/>. They are empty if the outcome is unknown.</summary>
+    /// <summary>
+    /// Handles the results of the batch from the last <see cref="Take"/> call. <paramref name="results"/> is empty if the outcome is
+    /// unknown.
+    /// </summary>
     public void OnResults(ReadOnlyMemory<int> results, TimeSpan now)
     {
         var jobs = Jobs.BatchCount;

@@ -1,27 +1,33 @@
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>A job in a consumer group. It is immutable, so a snapshot copies only references.</summary>
-/// <param name="Number">Its position among all jobs of the queue, from 1.</param>
-/// <param name="DueAt">When it may run, or when it became a dead letter, in Unix milliseconds of the agreed time.</param>
-/// <param name="Body">A <see cref="JobBody"/>.</param>
-/// <param name="History">Null until an attempt has ended. A job with a history owns its key until it completes or is dead.</param>
+/// <param name="Number">The job's one-based sequence number in the queue.</param>
+/// <param name="DueAt">When the job may run, or when it became a dead letter. In Unix milliseconds on the queue's replicated clock.</param>
+/// <param name="Body">The encoded headers and payload (see <see cref="JobBody"/>).</param>
+/// <param name="History">
+/// The outcomes of earlier attempts, or null if there were none. A job with earlier attempts keeps ownership of its ordering key until it
+/// completes or becomes a dead letter.
+/// </param>
 internal sealed record StoredJob(long Number, long DueAt, byte[] Body, JobHistory? History)
 {
     public static IComparer<StoredJob> ByDueTime { get; } =
         Comparer<StoredJob>.Create(static (one, other) => one.DueAt != other.DueAt ? one.DueAt.CompareTo(other.DueAt) : one.Number.CompareTo(other.Number));
 
-    /// <summary>The attempts that have failed or were interrupted by a crash.</summary>
+    /// <summary>Returns the number of attempts that failed or were interrupted by a crash.</summary>
     public int CountAttempts() => History is null ? 0 : History.Failures + History.Crashes;
 
-    /// <summary>The bytes that the job is charged against the queue's limit.</summary>
+    /// <summary>Returns the job's size, as counted against the queue's size limit.</summary>
     public long CountBytes() => JobLimits.Overhead + Body.Length + (2L * (History?.Error.Length ?? 0));
 }
 
-/// <summary>How the earlier attempts of a job ended. Only a dead letter has an error.</summary>
+/// <summary>
+/// Counts the outcomes of a job's earlier attempts. <c>Declines</c> counts deliveries to workers that could not deserialize the job.
+/// <c>Error</c> is set only for a dead letter.
+/// </summary>
 internal sealed record JobHistory(int Failures, int Crashes, int Declines, string Error)
 {
     public static JobHistory None { get; } = new(0, 0, 0, "");
 }
 
-/// <summary>An attempt: a job that a session holds.</summary>
+/// <summary>The assignment of a job to a worker process (a session) for one attempt.</summary>
 internal sealed record Assignment(long Token, ulong Session, string Group, StoredJob Job, long StartedAt, int MaxCrashes);

@@ -3,7 +3,9 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Services.Driver;
 
-/// <summary>An open instance of a data type, which all of its handles on this node share.</summary>
+/// <summary>
+/// An open instance of a replicated data type, such as a map or a work queue. All handles to the instance on this node share this object.
+/// </summary>
 internal abstract class ServiceInstance(ServiceDefinition definition)
 {
     public ServiceDefinition Definition => definition;
@@ -13,18 +15,24 @@ internal abstract class ServiceInstance(ServiceDefinition definition)
     /// <summary>The number of open handles, guarded by the lock of the <see cref="ServiceRegistry"/>.</summary>
     public int HandleCount { get; set; }
 
-    /// <summary>The number of items in status reports, or null if they do not list the instance as a collection.</summary>
+    /// <summary>The item count to show in status reports, or null if the instance is not reported as a collection.</summary>
     public virtual int? Count => null;
 
-    /// <summary>Captures the local replica, even if it has no leader or is fenced. Returns null if the type has no export.</summary>
+    /// <summary>
+    /// Exports the contents of the local replica, even if the group has no leader or is refusing calls because of a split brain. Returns
+    /// null if the data type does not support export.
+    /// </summary>
     public virtual ExportedState? Export() => null;
 
-    /// <summary>Makes the last writes before the node leaves the group. It may be called more than once.</summary>
+    /// <summary>Performs any final writes before the node leaves the Raft group. May be called more than once.</summary>
     public virtual Task BeforeLeavingAsync() => Task.CompletedTask;
 
     /// <summary>Leaves the group. The synchronous part runs under the lock of the <see cref="ServiceRegistry"/>.</summary>
     public abstract ValueTask CloseAsync();
 }
 
-/// <summary>Identifies an instance of a data type by its name, its type arguments and their wire names.</summary>
+/// <summary>
+/// Identifies an instance of a data type by its name and type arguments. <c>WireNames</c> contains the names that identify the type
+/// arguments to other nodes.
+/// </summary>
 internal sealed record ServiceDefinition(DataType Type, StoreId Store, Type[] Types, string[] WireNames);

@@ -5,7 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Services.Driver;
 
-/// <summary>Tracks the open instances of all data types on a node, and counts their handles. This class is thread-safe.</summary>
+/// <summary>
+/// Tracks the open instances of replicated data types (such as maps and work queues) on a node, and reference-counts their handles. This
+/// class is thread-safe.
+/// </summary>
 internal sealed class ServiceRegistry(NetworkGroups groups)
 {
     private readonly Lock _lock = new();
@@ -20,18 +23,22 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
             return [.. _open.Values.Where(static instance => instance.HandleCount > 0).OfType<T>()];
     }
 
-    /// <summary>Adds a handle to an instance. Both callbacks run under the lock.</summary>
+    /// <summary>Opens an instance, or adds a handle if the instance is already open. Both callbacks run under the registry's lock.</summary>
     /// <param name="definition">Identifies the instance, together with the options.</param>
     /// <param name="options">The options of the handle.</param>
-    /// <param name="create">Creates the instance, which joins its group with the given options and itself as <see cref="GroupOptions.Service"/>.</param>
-    /// <param name="share">Receives an instance that is already open, and throws if the new handle cannot use it.</param>
+    /// <param name="create">
+    /// Creates the instance. The callback must join the group with the given options, with <see cref="GroupOptions.Service"/> set to the
+    /// new instance.
+    /// </param>
+    /// <param name="share">Called if the instance is already open. Must throw if the new handle is incompatible with the instance.</param>
     public T Open<T>(ServiceDefinition definition, ReplicationOptions options, Func<GroupOptions, T> create, Action<T>? share = null)
         where T : ServiceInstance
     {
         var (type, store, types, names) = definition;
         var group = type.GroupOptionsOf($"{store:N}", options, groups.DefaultSafety);
 
-        // The types that hold the application's values share one namespace, so a map that becomes a queue is a definition conflict.
+        // All data types that store application values share one namespace. Reusing a map's name for a queue is therefore reported as a
+        // conflict.
         if (names.Length > 0)
             group = group with { Label = type.LabelOf(store, names), Collection = (store.Name, IsReported: options.Secret is null) };
         var id = GroupIdentity.WithSafety(type.BaseIdOf(store, names, group), group.Safety);
@@ -58,7 +65,7 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
         static string NamesOf(Type[] types) => string.Join(", ", types.Select(static type => type.Name));
     }
 
-    /// <summary>Closes a handle. The last one closes the instance.</summary>
+    /// <summary>Releases a handle, and closes the instance if this was the last handle.</summary>
     public async ValueTask ReleaseAsync(ServiceInstance instance)
     {
         if (instance.HandleCount == 1)
@@ -69,7 +76,7 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
             if (--instance.HandleCount > 0)
                 return;
 
-            // Leaving starts under the lock, so that a later open joins a new group instead of the one that is stopping.
+            // Start leaving under the lock, so that a later Open call rejoins the group instead of reusing the instance that is stopping.
             closing = instance.CloseAsync();
         }
 
@@ -78,6 +85,6 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
             _open.Remove(_open.FirstOrDefault(entry => entry.Value == instance).Key);
     }
 
-    /// <summary>Makes the last writes of all instances, at the start of a graceful shutdown.</summary>
+    /// <summary>Lets all instances perform their final writes. Called at the start of a graceful shutdown.</summary>
     public Task BeforeLeavingAsync() => Task.WhenAll(List<ServiceInstance>().Select(static instance => instance.BeforeLeavingAsync()));
 }

@@ -6,37 +6,46 @@ using Mosaik.Primitives;
 namespace Mosaik.Services.Protocol;
 
 /// <summary>Describes a replicated data type to the node and the CLI (docs/architecture.md#adding-a-data-type).</summary>
-/// <param name="Name">The name in announcements, data directories and metrics.</param>
-/// <param name="Roles">The role of each type argument in a layout and in an export, such as "key" and "value".</param>
+/// <param name="Name">The type's name, as used in peer announcements, data directories and metrics.</param>
+/// <param name="Roles">
+/// A label for each type argument, such as "key" and "value". The labels appear in serialization schemas and exports.
+/// </param>
 internal record DataType(string Name, params string[] Roles)
 {
     /// <summary>The name of the public class, for status reports.</summary>
     public string Title { get; init; } = Name;
 
-    /// <summary>What both sides of a network partition could do without a quorum. Null allows <see cref="Safety.Available"/>.</summary>
+    /// <summary>
+    /// For a type that requires a quorum, the phrase that completes the error message "both sides of a network partition could ...", for
+    /// example "grant the same lock". Null if the type also supports <see cref="Safety.Available"/>.
+    /// </summary>
     public string? PartitionHazard { get; init; }
 
-    /// <summary>Whether commands carry the leader's time.</summary>
+    /// <summary>Whether the leader adds a timestamp to each command.</summary>
     public bool AgreesOnTime { get; init; }
 
-    /// <summary>Whether values use JSON on a node whose default format is postcard.</summary>
+    /// <summary>Whether values are serialized as JSON when the node's default format is Postcard.</summary>
     public bool PrefersJson { get; init; }
 
-    /// <summary>The snapshot settings of the state machine, whose name is part of the group id.</summary>
+    /// <summary>The state machine's snapshot settings. They include the state machine name, which is part of the group id.</summary>
     public SnapshotSync Sync { get; init; } = new(typeof(Unit)) { MachineName = Name };
 
-    /// <summary>Returns the signature of the state machine, for an instance with these wire names of its type arguments.</summary>
+    /// <summary>
+    /// Returns the state machine signature for an instance. <paramref name="types"/> contains the wire names of the type arguments.
+    /// </summary>
     public virtual UniqueId SignatureOf(StoreId store, string[] types) => types.Aggregate(UniqueId.From(Name), static (id, type) => id.Derive(type));
 
     public virtual UniqueId SyncSignatureOf(string[] types) => Sync.Signature;
 
-    /// <summary>Returns the description of an instance, from which the CLI learns the type arguments.</summary>
+    /// <summary>Returns a description of an instance. The CLI parses the description to find the type arguments.</summary>
     public virtual string LabelOf(StoreId store, string[] types) => $"{Name} of {string.Join(", ", types)}";
 
-    /// <summary>Creates an empty replica into which the CLI replays a data directory, or returns null if the type has none.</summary>
+    /// <summary>
+    /// Creates an empty replica into which the CLI can replay a data directory. Returns null if the type does not support this.
+    /// </summary>
     public virtual OfflineReplica? CreateOfflineReplica() => null;
 
-    /// <summary>Returns the group id of an instance before the safety mode is added.</summary>
+    /// <summary>Returns an instance's base id. The group id is derived from the base id and the safety mode.</summary>
     public GroupId BaseIdOf(StoreId store, string[] types, ReplicationOptions options)
     {
         var signature = SignatureOf(store, types);
@@ -47,7 +56,7 @@ internal record DataType(string Name, params string[] Roles)
 
     public DatumFormat FormatOf(DatumFormat? chosen, DatumFormat nodeDefault) => chosen ?? (PrefersJson && nodeDefault.IsPostcard ? DatumFormat.Json() : nodeDefault);
 
-    /// <summary>Returns the validated options of an instance's group, which include all shared options.</summary>
+    /// <summary>Builds and validates the group options for an instance from the given replication options.</summary>
     public GroupOptions GroupOptionsOf(string name, ReplicationOptions options, Safety nodeDefault)
     {
         var safety = options.HasExplicitSafety.Value ? options.Safety : nodeDefault;
@@ -61,13 +70,18 @@ internal record DataType(string Name, params string[] Roles)
     }
 }
 
-/// <summary>A replica without a group. It loads the chunks of a snapshot, and applies commands at their agreed Unix time in milliseconds.</summary>
+/// <summary>
+/// A replica that is used without joining a group. <c>Load</c> receives the chunks of a snapshot. <c>Apply</c> receives a command and the
+/// command's timestamp in Unix milliseconds.
+/// </summary>
 internal sealed record OfflineReplica(Action<Queue<ReadOnlyMemory<byte>>> Load, Action<ReadOnlySpan<byte>, long> Apply, Func<ExportedState> Export);
 
-/// <summary>The content of a replica at one moment, with an upper bound of the number of items.</summary>
+/// <summary>A point-in-time export of a replica. <c>Count</c> is an upper bound on the number of items.</summary>
 internal sealed record ExportedState(int Count, IEnumerable<ExportedItem> Items);
 
 /// <summary>An item of an export.</summary>
-/// <param name="Parts">One encoded part for each of <see cref="DataType.Roles"/>. A further part is a JSON object with more fields.</param>
-/// <param name="ExpiresAt">The Unix time in milliseconds at which the item expires, or 0.</param>
+/// <param name="Parts">
+/// One encoded value for each entry in <see cref="DataType.Roles"/>, optionally followed by a JSON object with additional fields.
+/// </param>
+/// <param name="ExpiresAt">The Unix time in milliseconds at which the item expires, or 0 if the item does not expire.</param>
 internal sealed record ExportedItem(byte[][] Parts, long ExpiresAt);

@@ -9,8 +9,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Available;
 
 /// <summary>
-/// Re-executes, in their order, the commands that were rolled back on this node. Every member that had them may do so: a command has the same
-/// deduplication id on all members, so the group applies it once.
+/// Re-executes the commands that were rolled back on this node, in their original order. Several members may re-execute the same command.
+/// This is safe because all members derive the same deduplication id for the command, so the group applies it only once.
 /// </summary>
 internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, GroupMachine<TCommand, TQuery, TResult> machine, RaftDivergence divergence)
     : BatchSubmitter
@@ -20,10 +20,12 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 
     private readonly GroupContext _context = driver.Context;
 
-    // How many commands are handled and how many of those were skipped: so far, and once the submitted batch is executed.
+    // The number of commands processed, and how many of them were skipped. _done is the confirmed progress. _submitted is the value that
+    // _done will have once the in-flight batch has been executed.
     private (int Count, int Skipped) _done, _submitted;
 
-    // Whether other members may have re-executed many of the commands already, because this node was offline.
+    // True at the start and after an unsuccessful batch. This node may have been offline, so other members may have re-executed many of the
+    // commands already.
     private bool _mayLag = true;
 
     protected override bool IsFinished => _done.Count >= divergence.Lost.Count;
@@ -37,7 +39,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
             await foreach (var (next, missed) in divergences.ConfigureAwait(false))
             {
                 if (!next.IsRebuilt)
-                    continue; // this node stays offline
+                    continue; // the state machine was not rebuilt, so this node stays offline
                 if (missed > 0 || next.From.Index.Value - next.To.Index.Value > (ulong)next.Lost.Count)
                     ReexecutionLog.NotKept(driver.Context.Logger, driver.GroupId);
                 var work = new Reexecutor<TCommand, TQuery, TResult>(driver, machine, next);
@@ -56,11 +58,14 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         }
         catch (MosaikException)
         {
-            return BatchOutcome.Failed; // the group has stopped, which the next step detects
+            return BatchOutcome.Failed; // the group has stopped; the submit loop detects this in its next iteration
         }
     }
 
-    /// <summary>Submits the next batch. It has a single command if the state machine reconsiders each command against the current state.</summary>
+    /// <summary>
+    /// Submits the next batch. If the state machine implements <c>Reconsider</c>, the batch contains only one command, so that each command
+    /// is checked against up-to-date state.
+    /// </summary>
     protected override Task<BatchOutcome> TrySubmit()
     {
         if (!driver.IsOnline)
@@ -99,7 +104,10 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
             _done = _submitted;
     }
 
-    /// <summary>Skips past the last applied command. Another member has handled all earlier ones, even if their ids were evicted.</summary>
+    /// <summary>
+    /// Returns the index after the last command that has already been re-executed. Another member has processed all earlier commands, even
+    /// if their ids have since been evicted from the deduplication table.
+    /// </summary>
     private int FirstPending()
     {
         var at = divergence.Lost.Count;
@@ -117,7 +125,9 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         return ReexecutionId.Of(driver.GroupId, entry, divergence.Lineage);
     }
 
-    /// <summary>Lets the state machine reconsider a command, and encodes the result. Returns null if the command is skipped.</summary>
+    /// <summary>
+    /// Lets the state machine keep, replace or drop a command, and encodes the result. Returns null if the command is skipped.
+    /// </summary>
     private ReadOnlyMemory<byte>? Encode(TCommand command, UniqueId id)
     {
         try

@@ -8,7 +8,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The read loop and the write loop.
+// The read loop and the write loop of a bond (the connection to another group member).
 internal sealed partial class BondConnection
 {
     /// <summary>Unblocks the reader and the writer when the connection closes.</summary>

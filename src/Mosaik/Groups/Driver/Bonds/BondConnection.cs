@@ -12,7 +12,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>An authenticated connection to another member, with a read loop, a write loop and a heartbeat that detects failure.</summary>
+/// <summary>
+/// A bond: an authenticated connection to another group member, with a read loop, a write loop and a heartbeat for failure detection.
+/// </summary>
 /// <remarks>
 /// <para>The reader parses frames, answers pings and puts Raft messages into a bounded inbox. A full inbox pauses only this bond. The
 /// writer batches the queued frames into one write. A blocked write stops neither the reader nor the <see cref="IBondHeartbeat"/>.</para>
@@ -21,10 +23,14 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// </remarks>
 internal sealed partial class BondConnection
 {
-    /// <summary>The maximum size of a batch. Writing this much takes less time than waking another thread to write it.</summary>
+    /// <summary>
+    /// The maximum size of a write batch. Up to this size, writing on the current thread is faster than waking another thread.
+    /// </summary>
     private const int MaxBatchBytes = 64 * 1024;
 
-    /// <summary>Larger messages are written in chunks, so that each chunk that the transport accepts shows progress.</summary>
+    /// <summary>
+    /// Messages larger than this are written in chunks, so that progress can be reported each time the transport accepts a chunk.
+    /// </summary>
     private const int LargeMessageBytes = 512 * 1024;
 
     private readonly GroupContext _context;
@@ -80,16 +86,18 @@ internal sealed partial class BondConnection
     /// <summary>The timestamp of the last read, on the node's clock.</summary>
     public long LastReadAt => _link.Receiver.LastReadAt;
 
-    /// <summary>When the peer last sent data on this bond, or a shared heartbeat on its connection.</summary>
+    /// <summary>
+    /// When this node last received either data on this bond or a pulse (a heartbeat shared by all bonds on the same connection).
+    /// </summary>
     public TimeSpan LastHeardAt => _context.Node.TimeOf(LastReadAt) is var read && Pulse?.HeardAt > read ? Pulse.HeardAt : read;
 
     /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
     public BondExtension? Extension { get; }
 
-    /// <summary>Whether both ends understand extensions.</summary>
+    /// <summary>Whether both ends support the .NET protocol extensions.</summary>
     public bool IsExtended => Extension is not null;
 
-    /// <summary>The peer's id and incarnation, which identify it in a voter set.</summary>
+    /// <summary>The peer's id and incarnation. Together they identify the peer in the Raft voter set.</summary>
     public GroupMember Member => new(PeerId, Extension?.Incarnation ?? Incarnation.None);
 
     /// <summary>The latest known peer entry.</summary>
@@ -109,7 +117,7 @@ internal sealed partial class BondConnection
     /// <inheritdoc cref="IBondHeartbeat.Pulse"/>
     public Pulse? Pulse => _heartbeat.Pulse;
 
-    /// <summary>Whether a shared heartbeat would be sent without delay on this bond.</summary>
+    /// <summary>Whether a pulse would be sent without delay on this bond.</summary>
     public bool CanSendPulse => IsIdle && _link.Connection.CloseInfo is null;
 
     /// <summary>Whether reading is paused because the group's loop has not drained the inbox.</summary>
@@ -118,13 +126,13 @@ internal sealed partial class BondConnection
     /// <summary>Whether the send queue is empty.</summary>
     public bool IsIdle => _queue.IsEmpty;
 
-    /// <summary>Whether the bond is extended and the last received message was a Raft message.</summary>
+    /// <summary>Whether both ends support the .NET extensions and the last received message was a Raft message.</summary>
     public bool HasRaftTraffic { get; private set; }
 
     /// <summary>The close code. It is valid once the bond is closed.</summary>
     public CloseCode EndCode { get; private set; }
 
-    /// <summary>Completes with the close code after the bond has been removed from the group's published bonds.</summary>
+    /// <summary>Completes with the close code after the bond has been removed from the bond list that the application sees.</summary>
     public Completion<CloseCode> Ended { get; }
 
     public bool HasMessages => _inbox.HasMessages;
@@ -142,8 +150,13 @@ internal sealed partial class BondConnection
         _work.Set();
     }
 
-    /// <summary>Writes the queued frames, on this thread if they are short and the writer is idle. The caller must hold no lock.</summary>
-    /// <param name="expectsMore">Whether to write after the work that waits for a thread, because that work is likely to add frames.</param>
+    /// <summary>
+    /// Writes the queued frames. The write runs on the calling thread if little data is queued and the writer is idle, so the caller must
+    /// not hold any lock.
+    /// </summary>
+    /// <param name="expectsMore">
+    /// True to defer the write until the work items already queued on the scheduler have run, because they are likely to add more frames.
+    /// </param>
     public void Flush(bool expectsMore = false)
     {
         var bytes = _queue.Bytes;
@@ -155,7 +168,10 @@ internal sealed partial class BondConnection
             _work.SetInline();
     }
 
-    /// <summary>Queues a frame for <see cref="Flush"/>; the caller keeps its reference. A full queue skips the frame or closes the bond.</summary>
+    /// <summary>
+    /// Queues a frame for the next <see cref="Flush"/>. The caller must still release its own reference to the frame. If the queue is full,
+    /// either the frame is dropped or the bond is closed.
+    /// </summary>
     public void Enqueue(SharedFrame frame, FrameKind kind)
     {
         _heartbeat.OnQueued();
@@ -172,7 +188,7 @@ internal sealed partial class BondConnection
         }
     }
 
-    /// <summary>Sends the connection's shared heartbeat, which does not count as activity of this bond.</summary>
+    /// <summary>Sends a pulse for the shared connection. A pulse does not count as activity on this bond.</summary>
     public void SendPulse(SharedFrame frame)
     {
         if (_queue.Add(frame, FrameKind.Message) == BondQueue.Result.Queued)

@@ -5,8 +5,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// The received Raft messages of one bond, limited by count and size (docs/protocol/groups.md#limits-of-a-bond). The bond's reader adds
-/// messages, and the group's loop dequeues them.
+/// A queue of the Raft messages received on one bond (the connection to another member), bounded by count and total size
+/// (docs/protocol/groups.md#limits-of-a-bond). The bond's reader adds messages, and the group's event loop dequeues them.
 /// </summary>
 internal sealed class BondInbox(GroupContext context)
 {

@@ -40,7 +40,7 @@ internal sealed class BondList(GroupContext context)
     }
 
     /// <summary>Removes a closed bond. <see cref="PublishClosed"/> publishes the change.</summary>
-    /// <returns>False if another bond has already replaced it.</returns>
+    /// <returns>False if a newer bond with the same peer has already replaced this bond.</returns>
     public bool Remove(BondConnection bond)
     {
         _closed.Add(bond);
@@ -52,7 +52,8 @@ internal sealed class BondList(GroupContext context)
     }
 
     /// <summary>
-    /// Publishes the list without the closed bonds, and then completes their waiters. It is called at the end of a loop step.
+    /// Publishes the list without the closed bonds, and then completes the tasks that wait for those bonds to close. Called at the end of
+    /// each iteration of the group's loop.
     /// </summary>
     public void PublishClosed()
     {

@@ -7,11 +7,12 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The acceptor's side of the handshake, from step 6 onward (docs/protocol/groups.md#handshake).
+// The accepting side of the handshake that creates a bond (a connection between two group members). This file implements step 6 onward of
+// docs/protocol/groups.md#handshake.
 internal sealed partial class BondManager
 {
     /// <summary>Validates an incoming handshake. It runs outside the group's loop.</summary>
-    /// <returns>The close code to reject it with, or null if a new bond now owns the link.</returns>
+    /// <returns>The close code with which to reject the handshake, or null if it was accepted and a new bond now owns the link.</returns>
     public async ValueTask<CloseCode?> AdmitAsync(Link link, BondHandshake.Start start, SignedPeerEntry caller)
     {
         var handshake = new InboundHandshake(
@@ -32,8 +33,8 @@ internal sealed partial class BondManager
     }
 
     /// <summary>
-    /// Runs the checks in the order of the specification, and creates the bond if they pass. It runs on the loop, so the state cannot
-    /// change between checks.
+    /// Runs the admission checks in the specified order, and creates the bond if they pass. This method runs on the group's loop, so the
+    /// state cannot change between checks.
     /// </summary>
     private CloseCode? AcceptOrReject(InboundHandshake handshake)
     {
@@ -54,7 +55,8 @@ internal sealed partial class BondManager
             return CloseCode.Cancelled; // the peer disconnected during validation
         if (!AdmitsLevel(peer, extension))
         {
-            // A version without feature levels would mistake the explanation for an admission.
+            // Send a response so that the peer can see why it was rejected. Omit the response for older versions without feature levels,
+            // because they would treat it as an acceptance.
             handshake.Explanation = extension?.Profile.Levels is null ? null : EncodeResponse(handshake.Link, []);
             return CloseCode.GroupNotAllowed;
         }

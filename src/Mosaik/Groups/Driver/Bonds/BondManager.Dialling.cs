@@ -6,10 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// The initiator's side of a handshake.
+// The initiating side of the handshake that creates a bond (a connection between two group members).
 internal sealed partial class BondManager
 {
-    /// <summary>How many times in a row a dial exchanges catalogs and retries after the peer has responded with UnknownPeer.</summary>
+    /// <summary>The maximum number of consecutive retries after the peer responds with UnknownPeer.</summary>
     private const int MaxUnknownPeerRetries = 3;
 
     private bool _isExcluded;
@@ -45,7 +45,10 @@ internal sealed partial class BondManager
             await link.DisposeAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Connects and performs the handshake. If the peer does not know this node, it exchanges catalogs and retries.</summary>
+    /// <summary>
+    /// Connects and performs the handshake. If the peer does not know this node yet, the two nodes exchange their peer catalogs and the
+    /// handshake is retried.
+    /// </summary>
     private async Task<Outcome> AttemptAsync(DialAttempt dial, SignedPeerEntry entry)
     {
         for (var retries = 0; ; retries++)
@@ -146,7 +149,8 @@ internal sealed partial class BondManager
             _table.OnDialFailed(dial.Peer, dial.Number, isRefused, _context.Now);
             if (outcome.Code == CloseCode.GroupNotFound && _evidence.TryGetValue(dial.Peer, out var evidence))
             {
-                // The peer has left the group, so the hint was stale. If the peer rejoins, its peer entry will list the group.
+                // The peer has left the group, so another member's hint that the peer belongs to the group was stale. If the peer rejoins,
+                // its peer entry will list the group.
                 evidence.IsHinted = false;
                 UpdateDialTarget(dial.Peer, evidence, entryChanged: false);
             }
@@ -155,14 +159,15 @@ internal sealed partial class BondManager
         ApplyEffects();
     }
 
-    // A node closes a connection over its limit with Cancelled (102). All other causes of that code during a handshake are transient. Rust
-    // nodes have no limit.
+    // A node that has reached its connection limit closes new connections with Cancelled (102). All other causes of that code during a
+    // handshake are transient. Rust nodes have no connection limit.
     private bool IsCapacityRejection(DialAttempt dial, CloseCode? code) => code == CloseCode.NoCapacity
         || (code == CloseCode.Cancelled && !dial.IsShared && _evidence.GetValueOrDefault(dial.Peer)?.Entry?.Entry.IsRustPeer == false);
 
     /// <summary>
-    /// Reports whether this node is suspended, or is alone only because members are at their connection limit. It must not start a separate
-    /// history then. Groups with a quorum do not need the second condition.
+    /// Notifies the observer when this node becomes, or stops being, excluded from the group. A node is excluded if it is suspended, or if
+    /// it has no bonds only because the other members have reached their connection limits. An excluded node must not start a separate log
+    /// on its own. Groups that require a quorum already prevent this, so only suspension applies to them.
     /// </summary>
     private void CheckExclusion()
     {

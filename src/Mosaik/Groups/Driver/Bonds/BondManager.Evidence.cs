@@ -8,7 +8,8 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// Tracks which peers are members, based on the catalog and on hints from other members, and whether their tickets are still valid.
+// Tracks which peers are group members and whether their tickets (credentials) are still valid. There are two kinds of evidence for
+// membership: the peer's entry in the discovery catalog lists the group, or another member reports the peer as a member (a hint).
 internal sealed partial class BondManager
 {
     private PeerVersion? _ownVersion;
@@ -20,7 +21,7 @@ internal sealed partial class BondManager
         if (_stopped)
             return;
 
-        // Discovery.Catalog would sign this node's entry, which changes with each group that is opened.
+        // Avoid Discovery.Catalog here. Reading that property re-signs the local peer entry, which changes every time a group is opened.
         var discovery = _context.Discovery.Driver;
         foreach (var peer in peers)
         {
@@ -31,7 +32,9 @@ internal sealed partial class BondManager
         ApplyEffects();
     }
 
-    /// <summary>Returns whether all known members are bonded and discovery is not expected to find more.</summary>
+    /// <summary>
+    /// Returns whether this node has a bond (a connection) to every known member, and discovery is not expected to find more members.
+    /// </summary>
     public bool AreAllMembersBonded()
     {
         // Read the catalog directly, because its change notifications reach the groups with a delay.
@@ -189,7 +192,9 @@ internal sealed partial class BondManager
         Evaluate(peer, evidence, contentChanged);
     }
 
-    /// <summary>Starts validating the peer's tickets if its peer entry has changed, and updates whether to connect to it.</summary>
+    /// <summary>
+    /// Starts validating the peer's tickets if the peer entry has changed, and updates whether this node should connect to the peer.
+    /// </summary>
     private void Evaluate(PeerId peer, PeerEvidence evidence, bool contentChanged)
     {
         if (_context.Options.Tickets.Count == 0)

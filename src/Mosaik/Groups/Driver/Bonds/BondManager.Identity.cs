@@ -2,16 +2,19 @@ using Mosaik.Networking;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// Keeps this node out of the group while it is suspended, or while an earlier process uses the same node identity. Members stay bonded to
-// that process until it exits (docs/protocol/discovery.md#two-processes-with-one-key).
+// Keeps this node out of the group while the node is suspended, or while an older process uses the same node identity. The other members
+// keep their bonds (connections) to the older process until it exits (docs/protocol/discovery.md#two-processes-with-one-key).
 internal sealed partial class BondManager
 {
     private bool _isDuplicateIdentity;
 
-    // Tracked separately, because a node that needs tickets starts unauthorized and may never be authorized.
+    // Tracked separately from the authorization state. A node that needs tickets (credentials) starts out unauthorized, so there may never
+    // be a state change to trigger the log message.
     private bool _hasLoggedUnauthorized;
 
-    /// <summary>Closes all bonds. New bonds are created only if <paramref name="isSuspended"/> is false.</summary>
+    /// <summary>
+    /// Suspends or resumes this node. Existing bonds are closed in both cases, and no new bonds are created while the node is suspended.
+    /// </summary>
     public void SetSuspended(bool isSuspended)
     {
         _context.IsSuspended = isSuspended;
@@ -23,7 +26,10 @@ internal sealed partial class BondManager
         CheckExclusion();
     }
 
-    /// <summary>Checks whether this node must yield to another process with its identity. It runs in every loop step.</summary>
+    /// <summary>
+    /// Checks whether this node must yield to another process that uses the same node identity. Runs in every iteration of the group's
+    /// loop.
+    /// </summary>
     private void CheckIdentity()
     {
         var isDuplicate = _context.Discovery.Driver.Duplicates.MustYield;

@@ -7,8 +7,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// Members with incompatible types do not bond. A single handshake reports the reason to both, because the network may allow connections in
-// only one direction.
+// Rejects members whose serialized types are incompatible with this node's types. Each side describes its types in the handshake (a
+// LayoutClaim). A rejected peer still receives a response, so that both nodes learn the reason from a single handshake. This matters
+// because the network may allow connections in only one direction.
 internal sealed partial class BondManager
 {
     private LayoutClaim? OwnClaim() => _context.Layouts is { } layouts ? ClaimOf(layouts) : null;
@@ -30,7 +31,7 @@ internal sealed partial class BondManager
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)
         {
-            // The caller has closed the link as expected, or it is gone. It is refused either way.
+            // The peer has closed the link as expected, or is unreachable. The handshake is rejected in either case.
         }
     }
 }

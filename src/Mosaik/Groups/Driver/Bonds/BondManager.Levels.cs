@@ -7,14 +7,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Bonds;
 
-// A member that does not support the active feature level has no bonds (docs/protocol/groups.md#feature-levels).
+// Refuses bonds (connections) with members that do not support the group's active feature level, which is the state machine version that
+// the members have agreed on (docs/protocol/groups.md#feature-levels).
 internal sealed partial class BondManager
 {
     private GroupSuspension? _levelRefusal;
 
     /// <summary>
-    /// Adds a suspension reason to the status if members with a higher level have rejected this node since it was last online. The node
-    /// keeps connecting, because a restored backup may replace those members.
+    /// Marks the status as suspended if members with a higher feature level have rejected this node since it was last online. The node
+    /// still tries to connect, because the group may later be restored from a backup with a lower level.
     /// </summary>
     public RaftStatus WithLevelRefusal(in RaftStatus status)
     {
@@ -23,7 +24,7 @@ internal sealed partial class BondManager
         return status with { Suspension = status.Suspension ?? _levelRefusal };
     }
 
-    /// <summary>Whether each of the two members supports the level that is active on the other. Reports a refusal.</summary>
+    /// <summary>Returns whether this node and the peer each support the other's active feature level. Logs the reason if they do not.</summary>
     private bool AdmitsLevel(PeerId peer, BondExtension? extension)
     {
         var (own, other) = (_observer.Profile, extension?.Profile ?? default);
@@ -46,14 +47,17 @@ internal sealed partial class BondManager
         return false;
     }
 
-    // A bond between different histories carries no log entries. Rejecting it would hide a split brain, and prevent nodes with old data
-    // from yielding to a restored backup.
+    // Members whose Raft logs have different origins (histories) exchange no log entries, so their feature levels need not match. Rejecting
+    // such a bond would hide a split brain. It would also prevent nodes with old data from learning that a restored backup supersedes their
+    // data.
     private bool HasOtherHistory(PeerId peer, BondExtension? extension) =>
         extension is { History: { } theirs, Incarnation: { } incarnation } && _observer.History is { } own
         && HistoryRule.Compare(own, new(_context.LocalId, _context.Incarnation), theirs, new(peer, incarnation))
             is not (HistoryRelation.Compatible or HistoryRelation.Same);
 
-    /// <summary>Closes bonds with older releases that were created before this node activated the level.</summary>
+    /// <summary>
+    /// Closes existing bonds to peers that do not support the active feature level. Such bonds predate the activation of the level.
+    /// </summary>
     private void CheckLevels()
     {
         foreach (var bond in _observer.Profile.ActiveLevel > 1 ? All : [])

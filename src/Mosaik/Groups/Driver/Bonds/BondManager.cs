@@ -13,12 +13,14 @@ namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>Opens, accepts and closes a group's bonds (its connections to other members), and routes outgoing frames to them.</summary>
 /// <remarks>
-/// All members run on the group's loop unless noted otherwise. Connecting, handshakes, and the validation of peer entries and tickets run
-/// in background tasks. Their results are posted to the loop and checked again against the current state.
+/// All methods run on the group's event loop unless noted otherwise. Connection attempts, handshakes, and the validation of peer entries
+/// and tickets (credentials) run in background tasks. The results are posted to the loop and checked again against the current state.
 /// </remarks>
 internal sealed partial class BondManager : IBondOwner
 {
-    /// <summary>The limit for hinted peers, whose membership is known only from other members.</summary>
+    /// <summary>
+    /// The maximum number of peers to track based on hints. A hint is another member's report that a peer belongs to the group.
+    /// </summary>
     internal const int MaxHints = 4096;
 
     /// <summary>
@@ -26,7 +28,7 @@ internal sealed partial class BondManager : IBondOwner
     /// </summary>
     internal const int MaxPendingVerifications = 64;
 
-    /// <summary>The space for peer entries in a handshake message, which is limited to 4 MiB.</summary>
+    /// <summary>The maximum total size of the peer entries in a handshake message. The whole message is limited to 4 MiB.</summary>
     private const int MaxHandshakeEntryBytes = 3 * 1024 * 1024;
 
     private readonly GroupContext _context;
@@ -88,7 +90,10 @@ internal sealed partial class BondManager : IBondOwner
         }
     }
 
-    /// <summary>Reports the current state to a newly started Raft core, whose group id may differ from that of its predecessor.</summary>
+    /// <summary>
+    /// Reports the current state to a newly started Raft core. Group membership is re-evaluated, because the new core may use a different
+    /// group id than the previous core.
+    /// </summary>
     public void Start()
     {
         foreach (var evidence in _evidence.Values)
@@ -116,9 +121,11 @@ internal sealed partial class BondManager : IBondOwner
 
     public bool TryGet(PeerId peer, [MaybeNullWhen(false)] out BondConnection bond) => _bonds.TryGet(peer, out bond);
 
-    /// <summary>Queues the frames of a step for <see cref="Flush"/>. It releases the frames and clears the list.</summary>
+    /// <summary>Queues outgoing frames on their bonds until the next <see cref="Flush"/>. Releases the frames and clears the list.</summary>
     /// <param name="frames">The frames.</param>
-    /// <param name="gate">Excludes the members of other histories; null excludes none.</param>
+    /// <param name="gate">
+    /// Blocks frames to members whose Raft log has a different origin (history) than the local log. Null blocks nothing.
+    /// </param>
     public void Enqueue(List<OutgoingFrame> frames, HistoryGate? gate)
     {
         foreach (var outgoing in frames)
@@ -152,7 +159,7 @@ internal sealed partial class BondManager : IBondOwner
         }
     }
 
-    /// <summary>Publishes the removal of closed bonds, at the end of a loop step.</summary>
+    /// <summary>Publishes the removal of closed bonds. Called at the end of each loop iteration.</summary>
     public void PublishClosed() => _bonds.PublishClosed();
 
     public void Terminate(Exception error) => _bonds.Terminate(error);
@@ -251,7 +258,7 @@ internal sealed partial class BondManager : IBondOwner
     {
         GroupsLog.BondLost(_context.Logger, _context.GroupId, bond.PeerId, bond.EndCode);
         if (!_bonds.Remove(bond))
-            return; // it was replaced
+            return; // a newer bond has replaced this bond
         _observer.OnBondDown(bond);
         _table.OnBondLost(bond.PeerId, bond.Number, _context.Now);
         if (_evidence.TryGetValue(bond.PeerId, out var evidence))
@@ -264,7 +271,7 @@ internal sealed partial class BondManager : IBondOwner
         ApplyEffects();
     }
 
-    /// <summary>Announces a new bond to the other members, so that they also connect to its peer.</summary>
+    /// <summary>Announces a newly connected member to the other members, so that they also connect to the new member.</summary>
     private void AnnounceBond(BondConnection formed)
     {
         SharedFrame? frame = null;
@@ -277,7 +284,10 @@ internal sealed partial class BondManager : IBondOwner
         frame?.Release();
     }
 
-    /// <summary>Whether to send a member's peer entry on a link. A large entry that lists this group is sent only once for all groups.</summary>
+    /// <summary>
+    /// Returns whether to send a member's peer entry on a link. A large entry is sent only once, rather than once per group. An entry that
+    /// does not list this group is always sent, because the receiver cannot infer the membership from it.
+    /// </summary>
     private bool ShouldSendHint(Link link, SignedPeerEntry member) =>
         _context.Node.SentEntries.TryMarkSent(link, member) || !member.Entry.Groups.Contains(_context.GroupId);
 
@@ -314,10 +324,16 @@ internal sealed partial class BondManager : IBondOwner
         });
     }
 
-    /// <summary>Returns null if this node simulates a Rust member, which neither sends nor reads extensions.</summary>
+    /// <summary>
+    /// Returns <paramref name="extension"/>, or null if this node emulates the Rust implementation, which neither sends nor reads
+    /// extensions.
+    /// </summary>
     private BondExtension? IfExtended(BondExtension? extension) => _context.Options.IsPlain ? null : extension;
 
-    /// <summary>Whether a peer has to be refused because its version cannot read the log of a resized group. Logs the refusal.</summary>
+    /// <summary>
+    /// Returns whether the peer must be rejected because the group's voter count was changed and the peer's version cannot read the
+    /// resulting log. Logs the rejection.
+    /// </summary>
     private bool IsOutdated(PeerId peer, BondExtension? extension)
     {
         if (!_observer.IsResized || extension?.Profile.DesiredVoters is not null)

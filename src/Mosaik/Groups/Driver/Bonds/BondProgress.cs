@@ -3,8 +3,8 @@ using Mosaik.Groups.Protocol.Bonds;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Tracks whether large messages on a bond are making progress. The reader and the writer report progress, and the group's loop polls for
-/// it.
+/// Tracks whether large messages on a bond (the connection to another member) are making progress. The bond's reader and writer report
+/// progress, and the group's event loop polls for it.
 /// </summary>
 internal sealed class BondProgress(ConsensusOptions options, IBondOwner owner)
 {

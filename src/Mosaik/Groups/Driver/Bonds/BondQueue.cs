@@ -4,8 +4,8 @@ using Mosaik.Networking.Frames;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// The bounded, thread-safe send queue of one bond (docs/protocol/groups.md#limits-of-a-bond). Above its soft limit, it drops log entries
-/// if the peer can catch up later. At its hard limits, it rejects all frames.
+/// The bounded, thread-safe send queue of a bond, the connection to another member (docs/protocol/groups.md#limits-of-a-bond). Above the
+/// soft limit, the queue drops log entries if the peer can catch up later. At a hard limit, the queue rejects all frames.
 /// </summary>
 /// <param name="isExtended">Whether the peer can repair a gap in its log, so that entries may be skipped.</param>
 internal sealed class BondQueue(bool isExtended = true)

@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Derives secrets from the TLS exporter of a link, which only its two ends know. They bind membership proofs to the link and identify the
-/// bond.
+/// Derives secrets from a link's TLS exporter, so that only the two ends of the link know them. The secrets bind group membership proofs to
+/// the link and identify the bond (the connection between two members).
 /// </summary>
 internal static class BondSecrets
 {

@@ -4,7 +4,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Coalesces catalog exchanges with a peer that does not know this node, so that all rejected groups share one exchange. Thread-safe.
+/// Coalesces catalog exchanges. When a peer rejects a group handshake because it does not know this node, the two nodes exchange their peer
+/// catalogs. If several groups are rejected at the same time, they share one exchange. Thread-safe.
 /// </summary>
 internal sealed class CatalogExchangeCoalescer
 {
@@ -12,7 +13,8 @@ internal sealed class CatalogExchangeCoalescer
     private readonly Dictionary<PeerId, Completion> _running = [];
 
     /// <summary>
-    /// Exchanges catalogs, or waits for the exchange in progress. Only the next dial shows whether the peer now knows this node.
+    /// Exchanges catalogs with the peer, or waits for an exchange that is already in progress. Completion does not guarantee that the peer
+    /// now knows this node; the caller finds out by connecting again.
     /// </summary>
     public async ValueTask ExchangeAsync(GroupsContext context, EndpointAddress address, CancellationToken cancellationToken)
     {

@@ -19,7 +19,7 @@ internal sealed class DialAttempt(PeerId peer, long number) : IDisposable
 
     public CancellationToken Token => _stop.Token;
 
-    /// <summary>Whether its last link was a stream of a shared connection.</summary>
+    /// <summary>Whether the most recently attached link was a stream on a connection that several groups share.</summary>
     public bool IsShared { get; private set; }
 
     /// <summary>Attaches the opened link. If the attempt has been aborted, it closes the link and returns false.</summary>

@@ -6,17 +6,18 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Receives the events of a group's bonds, and supplies the local state for handshakes. All calls are made on the group's loop.
+/// Receives events from a group's bonds (its connections to other members), and supplies the local state to announce in handshakes. All
+/// calls are made on the group's event loop.
 /// </summary>
 internal interface IBondObserver
 {
-    /// <summary>The flags about this node's Raft state that a handshake announces.</summary>
+    /// <summary>Flags that describe this node's Raft state.</summary>
     BondTraits Traits { get; }
 
-    /// <summary>The voter count and zone that a handshake announces.</summary>
+    /// <summary>This member's settings, such as the desired voter count and the zone.</summary>
     MemberProfile Profile { get; }
 
-    /// <summary>The history that a handshake announces; null in Available.</summary>
+    /// <summary>Identifies the history (the origin) of this member's log. Null with <c>Safety.Available</c>.</summary>
     HistoryClaim? History { get; }
 
     /// <summary>Whether the local member has bootstrapped and has log entries.</summary>
@@ -25,14 +26,17 @@ internal interface IBondObserver
     /// <inheritdoc cref="RaftCore.IsResized"/>
     bool IsResized { get; }
 
-    /// <summary>Called when a bond is established. It replaces any bond with the same peer.</summary>
+    /// <summary>Called when a bond is established. The new bond replaces any existing bond with the same peer.</summary>
     void OnBondUp(BondConnection bond);
 
     void OnBondDown(BondConnection bond);
 
-    /// <summary>Reports whether the group's validators accept this node's tickets.</summary>
+    /// <summary>Reports whether the group's validators accept this node's tickets (credentials).</summary>
     void OnAuthorized(bool isAuthorized);
 
-    /// <summary>Reports whether this node is suspended, or is alone only because members are at their connection limit.</summary>
+    /// <summary>
+    /// Reports whether this node is excluded from the group: it is either suspended, or has no bonds only because the other members have
+    /// reached their connection limits.
+    /// </summary>
     void OnExcluded(bool isExcluded);
 }

@@ -1,17 +1,19 @@
 namespace Mosaik.Groups.Driver.Bonds;
 
-/// <summary>Receives callbacks from the read and write loops of a bond.</summary>
+/// <summary>Receives callbacks from the read and write loops of a bond (the connection to another group member).</summary>
 internal interface IBondOwner
 {
-    /// <summary>Signals that the inbox has a Raft message, or that a large message has made progress. It must not block.</summary>
+    /// <summary>
+    /// Signals that the bond has received a Raft message, or that a large message has made progress. The implementation must not block.
+    /// </summary>
     void OnMessage();
 
     /// <summary>Delivers an unverified peer entry. The callee may keep the bytes, and must not block.</summary>
     void OnPeerEntry(BondConnection bond, ReadOnlyMemory<byte> entry, bool isUpdate);
 
     /// <summary>
-    /// Reports that the bond is closed, as its last callback. Returns false if the owner has stopped, in which case the bond must complete
-    /// <see cref="BondConnection.Ended"/> itself.
+    /// Reports that the bond is closed. This is the bond's final callback. Returns false if the owner has stopped, in which case the bond
+    /// must complete <see cref="BondConnection.Ended"/> itself.
     /// </summary>
     ValueTask<bool> OnClosedAsync(BondConnection bond);
 }

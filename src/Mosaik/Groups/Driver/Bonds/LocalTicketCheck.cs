@@ -5,7 +5,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Checks whether the group's validators accept this node's tickets, whenever the local peer entry changes or a ticket expires.
+/// Checks whether the group's validators accept this node's tickets (credentials). The check runs whenever the local peer entry changes or
+/// a ticket expires.
 /// </summary>
 /// <param name="context">The group's context.</param>
 /// <param name="tasks">The background tasks in which the validators run.</param>

@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Bonds;
 
 /// <summary>
-/// Determines whether the catalog lists all members of a group that has not bootstrapped yet (docs/protocol/groups.md#a-new-group). Only
-/// the group's loop uses it.
+/// Determines whether the discovery catalog already lists all members of a new group, so that the group can bootstrap early
+/// (docs/protocol/groups.md#a-new-group). Used only on the group's event loop.
 /// </summary>
 internal sealed class MemberDiscoveryCheck(GroupContext context)
 {
@@ -41,8 +41,8 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
     private bool MayHaveRustMembers(CatalogState catalog) =>
         context.Options.IsPlain || (!context.RequiresQuorum && catalog.Signed.Values.Any(static peer => peer.Entry.IsRustPeer));
 
-    // If two nodes join concurrently and exchange catalogs with the same peer or with each other, the later node learns of the earlier one,
-    // however slow gossip is.
+    // A direct exchange does not depend on the speed of gossip. If two nodes join concurrently and exchange catalogs with the same peer or
+    // with each other, the node that exchanges later learns about the other node.
     private async Task ExchangeCatalogsAsync(PeerId peer)
     {
         try

@@ -17,7 +17,10 @@ internal sealed class SentPeerEntries
 
     private readonly ConditionalWeakTable<SharedConnection, Dictionary<PeerId, PeerVersion>> _sent = [];
 
-    /// <summary>Returns whether a peer entry must be sent on a link, and marks it as sent. If it is lost, gossip delivers it.</summary>
+    /// <summary>
+    /// Returns whether a peer entry must be sent on a link, and marks the entry as sent. If the message is lost, gossip delivers the entry
+    /// later.
+    /// </summary>
     public bool TryMarkSent(Link link, SignedPeerEntry entry)
     {
         if (entry.Bytes.Length <= SmallBytes || link.Connection is not StreamConnection stream)

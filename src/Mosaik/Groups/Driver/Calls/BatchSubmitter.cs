@@ -3,8 +3,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
-/// Executes rolled-back work in batches, for a merge or for re-execution. A failed batch is not retried as it was, because the next one
-/// depends on the state that the group has by then.
+/// Resubmits rolled-back writes in batches, for a collection merge or for command re-execution. A failed batch is rebuilt rather than
+/// resent, because the contents of a batch depend on the group's current state.
 /// </summary>
 internal abstract class BatchSubmitter
 {
@@ -12,7 +12,7 @@ internal abstract class BatchSubmitter
 
     public static Task<BatchOutcome> NotSubmitted { get; } = Task.FromResult(BatchOutcome.NotSubmitted);
 
-    /// <summary>Whether no work is left. It is read on the group's loop.</summary>
+    /// <summary>Whether all work is done. Read on the group's event loop.</summary>
     protected abstract bool IsFinished { get; }
 
     /// <summary>Runs until no work is left. Returns false if the group stops first.</summary>
@@ -41,14 +41,16 @@ internal abstract class BatchSubmitter
         }
     }
 
-    /// <summary>Submits the next batch on the group's loop, or returns <see cref="NotSubmitted"/> if there is none yet.</summary>
+    /// <summary>
+    /// Submits the next batch, or returns <see cref="NotSubmitted"/> if no batch can be submitted yet. Runs on the group's loop.
+    /// </summary>
     protected abstract Task<BatchOutcome> TrySubmit();
 
     /// <summary>Handles the outcome of the last <see cref="TrySubmit"/> on the group's loop.</summary>
     protected abstract void OnBatchCompleted(BatchOutcome outcome);
 }
 
-/// <summary>The outcome of one step of a <see cref="BatchSubmitter"/>.</summary>
+/// <summary>The outcome of one attempt by a <see cref="BatchSubmitter"/> to submit a batch.</summary>
 internal enum BatchOutcome
 {
     NotSubmitted,

@@ -3,22 +3,28 @@ using Mosaik.Groups.Driver.Bonds;
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
-/// The FIFO queue of calls from all handles of a group. It limits the commands in flight, which are those that are not committed yet. Further calls
-/// wait here, and their callers wait for them asynchronously.
+/// The FIFO queue of application calls to a group. The queue applies backpressure by limiting the number and size of commands in flight
+/// (submitted but not yet committed). Calls beyond the limits stay queued.
 /// </summary>
 /// <remarks>Any thread may add calls. Only the group's loop dequeues and completes them.</remarks>
 internal sealed class CallQueue(int maxCommands, Action wake)
 {
     /// <summary>
-    /// The limit for the bytes of commands in flight. It is half of what a bond queues before it skips entries, because the commands that other
-    /// members forward are replicated over the same bonds.
+    /// The maximum size of this member's commands in flight. It is half the size at which the send queue to a member
+    /// (<see cref="BondQueue"/>) starts to drop log entries, because commands forwarded by other members are replicated through the same
+    /// send queues.
     /// </summary>
     internal const long MaxBytes = BondQueue.SkipAboveBytes / 2;
 
-    /// <summary>The limit for all members together. It leaves room for the framing, so that overload does not make the leader skip entries.</summary>
+    /// <summary>
+    /// The maximum size of the commands in flight from all members combined. It allows for framing overhead, so that the leader's send
+    /// queues do not drop log entries under overload.
+    /// </summary>
     private const long MaxGroupBytes = BondQueue.SkipAboveBytes * 3 / 4;
 
-    /// <summary>A single writer in a large group still needs enough bytes in flight to fill its link.</summary>
+    /// <summary>
+    /// The minimum per-member limit. A single writer in a large group still needs enough bytes in flight to saturate its network link.
+    /// </summary>
     private const long MinBytes = 1024 * 1024;
 
     private readonly Lock _lock = new();
@@ -30,8 +36,8 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     private bool _isHeld;
 
     /// <summary>
-    /// Whether calls are dequeued regardless of the limits. This applies without a leader, when calls are not sent but fail or start their
-    /// timeouts.
+    /// Whether calls are dequeued regardless of the limits. This is set while the group has no leader. Dequeued calls are not sent then:
+    /// they either fail or start their retry timeout.
     /// </summary>
     public bool IgnoresLimits
     {
@@ -40,8 +46,8 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     }
 
     /// <summary>
-    /// Whether a call can be taken now. If <paramref name="isHeld"/> is true, calls with commands stay queued and new ones do not wake the loop,
-    /// until the loop passes false.
+    /// Returns whether a call can be dequeued now. Passing true for <paramref name="isHeld"/> pauses commands until the loop passes false:
+    /// calls with commands stay queued, and adding such a call does not wake the loop.
     /// </summary>
     public bool HasWork(bool isHeld)
     {
@@ -52,7 +58,10 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         }
     }
 
-    /// <summary>Whether the next call has commands that fit within the limits, so that it will be taken soon even if calls are held now.</summary>
+    /// <summary>
+    /// Whether the next call has commands that fit within the limits. Such a call will be dequeued soon, even if commands are currently
+    /// paused.
+    /// </summary>
     public bool HasCommandNext
     {
         get
@@ -119,7 +128,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     }
 
     /// <summary>Rejects new calls. The calls that are already queued are still processed.</summary>
-    /// <param name="error">As in <see cref="Close"/>.</param>
+    /// <param name="error">Creates the exception for each rejected call (see <see cref="Close"/>).</param>
     public void Seal(Func<OfflineOutcome?, Exception> error)
     {
         lock (_lock)
@@ -128,7 +137,8 @@ internal sealed class CallQueue(int maxCommands, Action wake)
 
     /// <summary>Rejects new calls, and fails the queued ones.</summary>
     /// <param name="error">
-    /// Creates an exception for each call from the outcome of its commands. A shared exception would accumulate the stack traces of all callers.
+    /// Creates a separate exception for each call, given the outcome of the call's commands. A shared exception would accumulate the stack
+    /// traces of all callers.
     /// </param>
     public void Close(Func<OfflineOutcome?, Exception> error)
     {
@@ -149,7 +159,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
 
     private bool CanDequeue(GroupCall call) => call.CommandCount == 0 || (!_isHeld && HasCapacity(call));
 
-    // A call larger than the limits runs alone.
+    // A call that exceeds the limits by itself is admitted when no other commands are in flight.
     private bool HasCapacity(GroupCall call) => _commands == 0 || IgnoresLimits
         || (_commands + call.CommandCount <= maxCommands && _bytes + call.CommandBytes <= Volatile.Read(ref _maxBytes));
 }

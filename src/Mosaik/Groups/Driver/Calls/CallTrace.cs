@@ -4,7 +4,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>The tracing span of a call with commands, from the caller's request until this member has applied them.</summary>
+/// <summary>
+/// The tracing span of a call that submits commands. The span lasts from the caller's request until this member has applied the commands.
+/// </summary>
 /// <remarks>It is created only while a trace listener is attached.</remarks>
 internal sealed class CallTrace
 {

@@ -6,7 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>Encodes the commands of a call. A call may have thousands of tiny commands, so they share blocks of memory.</summary>
+/// <summary>
+/// Encodes the commands of a call. A call may have thousands of tiny commands, so the encoded commands are packed into shared memory
+/// blocks.
+/// </summary>
 internal static class CommandEncoder
 {
     // Below the threshold of the large object heap, which only a full garbage collection frees.
@@ -34,7 +37,7 @@ internal static class CommandEncoder
         var (first, total) = (0, 0L);
         for (var i = 0; i < commands.Length; i++)
         {
-            writer.Write([(byte)EntryKind.Command]); // not part of the command, but a leader can then append it without a copy
+            writer.Write([(byte)EntryKind.Command]); // this prefix lets the leader use the buffer as a log entry without copying
             var start = writer.WrittenCount;
             if (options.AgreesOnTime)
                 writer.Write(NoTime);
@@ -43,7 +46,7 @@ internal static class CommandEncoder
             var command = writer.WrittenCount;
             Encode(codec, commands[i], writer);
             RequireFits(writer.WrittenCount - command, options.MaxCommandBytes);
-            encoded[i] = writer.WrittenMemory[start..]; // only its length is used until the block is full
+            encoded[i] = writer.WrittenMemory[start..]; // records the length; MoveToBlock sets the final location
             total += encoded[i].Length;
             if (i < commands.Length - 1 && writer.WrittenCount < BlockBytes)
                 continue;
@@ -52,7 +55,7 @@ internal static class CommandEncoder
         }
 
         if (writer.Capacity <= MaxScratchBytes)
-            Scratch = writer; // a buffer that a large command has grown is not kept
+            Scratch = writer; // reuse the buffer unless a large command has enlarged it
         return (encoded, total);
     }
 

@@ -5,9 +5,10 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
-/// Deduplicates retried calls. It has the ids of the most recently applied calls, and the results of those that callers on this node await.
+/// Deduplicates retried calls. The table stores the ids of the most recently applied calls. It also stores a call's result while a local
+/// caller is waiting for that call.
 /// </summary>
-/// <remarks>The group's loop records applied calls. Handles call <see cref="Enter"/> and <see cref="Leave"/> from any thread.</remarks>
+/// <remarks>The group's event loop records applied calls. <see cref="Enter"/> and <see cref="Leave"/> may be called from any thread.</remarks>
 /// <param name="capacity">How many ids are retained.</param>
 /// <param name="loop">The group's loop.</param>
 internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
@@ -114,7 +115,7 @@ internal sealed class DeduplicatedCall(UniqueId id)
 
     public UniqueId Id => id;
 
-    /// <summary>The number of callers. The table's lock protects it.</summary>
+    /// <summary>The number of waiting callers. Guarded by the table's lock.</summary>
     public int Waiting { get; set; }
 
     /// <summary>The result of the command, once this node has applied it.</summary>
@@ -124,7 +125,10 @@ internal sealed class DeduplicatedCall(UniqueId id)
         set => Volatile.Write(ref _applied, value);
     }
 
-    /// <summary>How many installed snapshots may have evicted the call's id, which makes it unknown whether the call was applied.</summary>
+    /// <summary>
+    /// The number of installed snapshots from which this call's id may have been evicted. After such a snapshot, this node cannot determine
+    /// whether the call was applied.
+    /// </summary>
     public int Gaps
     {
         get => Volatile.Read(ref _gaps);

@@ -2,7 +2,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>Holds back weak queries until the node has been online once. Before that, the node has only the state that it started with.</summary>
+/// <summary>
+/// Defers weak queries (local reads) until the node first comes online in the group. Until then, the local state may be empty or stale.
+/// </summary>
 internal sealed class EarlyQueries(GroupOptions options, GroupLoop loop)
 {
     private readonly Queue<(GroupCall Call, TimeSpan Deadline)> _waiting = new();
@@ -10,7 +12,7 @@ internal sealed class EarlyQueries(GroupOptions options, GroupLoop loop)
     /// <summary>When the oldest query times out.</summary>
     public TimeSpan NextDeadline => _waiting.TryPeek(out var first) ? TimeMath.Max(first.Deadline, loop.TimeoutsStartAt + LongestWait) : TimeSpan.MaxValue;
 
-    /// <summary>The timeout: the time that a single node needs to become leader, plus the query timeout.</summary>
+    /// <summary>How long a query may be deferred: the time that a lone node needs to become leader, plus the query timeout.</summary>
     private TimeSpan LongestWait
     {
         get

@@ -12,10 +12,13 @@ internal abstract class GroupCall
     /// <summary>The total size of the call's commands.</summary>
     public virtual long CommandBytes => 0;
 
-    /// <summary>Its state in the <see cref="CallRetrier"/>, or null if it fails without a leader. It is set before the call is queued.</summary>
+    /// <summary>
+    /// The call's state in the <see cref="CallRetrier"/>, or null if the call is not retried and fails when there is no leader. Set before
+    /// the call is queued.
+    /// </summary>
     public RetriedCall? Retry { get; protected set; }
 
-    /// <summary>Starts the call, in a step of the loop.</summary>
+    /// <summary>Starts the call. Runs on the group's event loop.</summary>
     public abstract void Begin(GroupDriver driver);
 
     public abstract void Fail(Exception error);
@@ -32,7 +35,10 @@ internal abstract class GroupCall
     }
 }
 
-/// <summary>A call that submits commands. Depending on its mode, it completes when they are applied or when they are appended.</summary>
+/// <summary>
+/// A call that submits commands. Depending on the mode, the call completes when the commands are applied or as soon as they are appended to
+/// the log.
+/// </summary>
 internal class CommandCall(
     ReadOnlyMemory<byte>[] commands, long bytes, SubmitMode mode, TaskScheduler scheduler) : GroupCall
 {
@@ -57,7 +63,9 @@ internal class CommandCall(
     /// <summary>Whether a retry was refused because the group may have evicted the deduplication id of an earlier attempt.</summary>
     public bool IdMayBeEvicted => Retry is Deduplicated { IdMayBeEvicted: true };
 
-    /// <summary>Enables retries. With <paramref name="deduplicated"/>, they stop when deduplication is no longer certain.</summary>
+    /// <summary>
+    /// Enables retries. If <paramref name="deduplicated"/> is not null, retries stop once the group can no longer guarantee deduplication.
+    /// </summary>
     public void RetryWith(RetrySettings settings, TimeSpan now, DeduplicatedCall? deduplicated, CancellationToken cancellationToken)
     {
         if (settings.Timeout != TimeSpan.Zero)
@@ -80,7 +88,10 @@ internal class CommandCall(
     {
         private int _gapsBeforeSending;
 
-        /// <summary>A snapshot that this node has installed since the first attempt may contain the command but no longer its id.</summary>
+        /// <summary>
+        /// Whether this node has, since the first attempt, installed a snapshot that may include the command's effect but not its
+        /// deduplication id.
+        /// </summary>
         public bool IdMayBeEvicted => WasSent && deduplicated.Gaps != _gapsBeforeSending;
 
         public override bool IsAbandoned => base.IsAbandoned || deduplicated.Applied is not null || IdMayBeEvicted;
@@ -97,7 +108,9 @@ internal sealed class ReplyCall<TReply>(ReadOnlyMemory<byte>[] commands, long by
     public TReply[]? Replies { get; set; }
 }
 
-/// <summary>A strong query, which the Raft core answers as the leader or forwards to the leader.</summary>
+/// <summary>
+/// A strong query (leader read). The Raft core answers the query if this node is the leader, and otherwise forwards it to the leader.
+/// </summary>
 internal sealed class StrongQueryCall(ReadOnlyMemory<byte> query, TaskScheduler scheduler) : GroupCall
 {
     public ReadOnlyMemory<byte> Query => query;

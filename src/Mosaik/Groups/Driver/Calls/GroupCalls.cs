@@ -6,11 +6,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Calls;
 
-/// <summary>Tracks the calls of a group from the queue to their completion, including retries and early weak queries.</summary>
-/// <remarks>Only the group's loop uses it, except for <see cref="Queue"/>.</remarks>
+/// <summary>
+/// Tracks a group's calls from the queue to their completion. This includes retries, and weak queries (local reads) that arrive before the
+/// node is online.
+/// </summary>
+/// <remarks>Used only on the group's event loop, except for <see cref="Queue"/>. A step is one iteration of that loop.</remarks>
 internal sealed class GroupCalls
 {
-    // Large enough to fill a batch: a call is cheap, whereas each step sends a message.
+    // Large enough to fill a replication batch. Starting a call is cheap, whereas every additional step costs a network message.
     private const int MaxCallsPerStep = 4096;
 
     private readonly GroupContext _context;
@@ -22,7 +25,8 @@ internal sealed class GroupCalls
     private readonly UncommittedFeeds _fed = new();
     private readonly BatchPacer _pacer = new();
 
-    // Open calls that a leader rejected during a leadership transfer, in their order. The queue's capacity bounds their commands.
+    // Pending calls that the leader rejected during a leadership transfer, in submission order. The call queue's in-flight limit bounds the
+    // number of commands in this list.
     private readonly List<GroupCall> _redirected = [];
     private Completion? _drained;
     private bool _isHeld;
@@ -43,7 +47,7 @@ internal sealed class GroupCalls
     /// <inheritdoc cref="CallRetrier.Attach"/>
     public void Attach(RaftCore core, RaftEffects effects) => _retrier.Attach(_core = core, effects);
 
-    /// <summary>The next time at which held calls are released, or a waiting call may time out.</summary>
+    /// <summary>Returns the next time at which paused commands may be submitted or a waiting call may time out.</summary>
     public TimeSpan NextDeadline(VoterPromotion promotion)
     {
         var next = _early.NextDeadline < _retrier.NextDeadline ? _early.NextDeadline : _retrier.NextDeadline;
@@ -67,17 +71,23 @@ internal sealed class GroupCalls
         _early.Expire(_context.Now);
     }
 
-    /// <summary>Whether commands must stay queued: during a leadership transfer or a promotion, or briefly while a batch is in flight.</summary>
+    /// <summary>
+    /// Returns whether commands must stay queued. This is the case during a leadership transfer, while this node is being promoted to
+    /// voter, and briefly while a batch is in flight.
+    /// </summary>
     public bool MustHold(RaftCore core, VoterPromotion promotion) => core.HoldsCalls || promotion.HoldsCalls(_context.Now)
         || (core.Role == RaftRole.Leader && !_pacer.CanStartBatch(core.Committed.Index, _context.Now));
 
-    /// <summary>Whether a call can be taken now.</summary>
+    /// <summary>Returns whether a call can be started or retried now.</summary>
     public bool HasWork(bool isHeld) => Queue.HasWork(_isHeld = isHeld) || _retrier.HasWork || CanResubmit;
 
-    /// <summary>Completes at the end of the first step after which no call waits, or in which the waiting calls cannot succeed.</summary>
+    /// <summary>
+    /// Returns a completion that is signaled at the end of a step once no calls are pending, or once the pending calls can no longer
+    /// succeed.
+    /// </summary>
     public Completion Drain() => _drained ??= new Completion(_context.Scheduler);
 
-    /// <summary>Records that the leader has appended a batch, which paces the next one.</summary>
+    /// <summary>Records that the leader has appended a batch, so that the pacer can schedule the next batch.</summary>
     public void OnBatch(LogIndex end) => _pacer.OnBatch(end, _context.Now);
 
     /// <summary>Registers a call that is passed to the Raft core. The core reports its completion.</summary>
@@ -101,14 +111,17 @@ internal sealed class GroupCalls
             SubmitOnce(call, effects);
     }
 
-    /// <summary>Holds back a weak query until the node has been online.</summary>
+    /// <summary>Defers a weak query until the node first comes online.</summary>
     public void AddEarly(GroupCall query)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
         _early.Add(query, _context.Now);
     }
 
-    /// <summary>Completes the calls that a step has decided. The status must be published first, so that their callers see it.</summary>
+    /// <summary>
+    /// Completes the calls whose outcome was determined in this step. The group status must be published first, so that the callers see the
+    /// updated status.
+    /// </summary>
     public void Complete(RaftEffects batch, GroupDriver driver)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
@@ -137,7 +150,7 @@ internal sealed class GroupCalls
     }
 
     /// <summary>Fails all calls that have left the queue, because the group has stopped.</summary>
-    /// <param name="error">As in <see cref="CallQueue.Close"/>.</param>
+    /// <param name="error">Creates the exception for each call (see <see cref="CallQueue.Close"/>).</param>
     public void Fail(Func<OfflineOutcome?, Exception> error)
     {
         _drained?.TrySetResult();

@@ -3,11 +3,13 @@ namespace Mosaik.Groups.Driver.Calls;
 /// <summary>The parts of exception messages that explain why a call failed and what the caller can do.</summary>
 internal static class OfflineText
 {
-    /// <summary>The cause, followed by the missing voters if their absence is why there is no leader.</summary>
+    /// <summary>
+    /// Describes the cause of a failure. If the group has no leader because voters are missing, also describes the missing voters.
+    /// </summary>
     public static string Of(OfflineReason reason, string? missingVoters) =>
         missingVoters is null ? Of(reason) : $"{Of(reason)} ({missingVoters})";
 
-    /// <summary>The cause, as a clause.</summary>
+    /// <summary>Describes the cause of a failure, as a clause to embed in a sentence.</summary>
     public static string Of(OfflineReason reason) => reason switch
     {
         OfflineReason.NoLeader => "no leader is known; wait for When.Online()",
@@ -31,7 +33,7 @@ internal static class OfflineText
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
 
-    /// <summary>The outcome of the commands, as a sentence.</summary>
+    /// <summary>Describes what happened to the commands, as a complete sentence.</summary>
     public static string Of(OfflineOutcome outcome, OfflineReason reason) => outcome switch
     {
         OfflineOutcome.NotSubmitted when reason is OfflineReason.Diverged or OfflineReason.TooLarge => "Nothing was submitted.",

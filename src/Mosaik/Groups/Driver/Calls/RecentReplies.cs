@@ -1,15 +1,17 @@
 namespace Mosaik.Groups.Driver.Calls;
 
 /// <summary>
-/// The replies to the commands at the last <see cref="Capacity"/> log indexes of a collection. After a change of the leader, a node can
-/// apply its own write before it finds that write in the log, and then looks up here whether the write took effect.
+/// A ring buffer with the replies to a collection's last <see cref="Capacity"/> log entries. After a leader change, a node may apply a log
+/// entry before it recognizes the entry as its own pending write. The node then looks up the reply here to learn whether the write took
+/// effect.
 /// </summary>
-/// <remarks>It is valid only in groups whose commits are final, where an index never gets another command.</remarks>
+/// <remarks>Valid only for groups that never roll back committed entries, so that a log index always refers to the same command.</remarks>
 internal sealed class RecentReplies
 {
     public const int Capacity = 16_384;
 
-    // Each slot has the reply in its lowest bit, and above that the round of the ring in which it was written, counted from 1.
+    // The lowest bit of a slot is the reply. The upper bits are a generation number (index / Capacity + 1), which distinguishes the indexes
+    // that map to the same slot.
     private readonly uint[] _slots = new uint[Capacity];
 
     /// <summary>Records the replies to consecutive commands.</summary>

@@ -7,19 +7,21 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Decides whether a voter whose log has no voter set may bootstrap the group, using a <see cref="BootstrapCheck"/>. Only the group's loop
-/// uses it.
+/// Decides whether this node may bootstrap a new group, using a <see cref="BootstrapCheck"/>. This applies to a voter whose log does not
+/// contain a voter set yet. Used only on the group's event loop.
 /// </summary>
 internal sealed class BootstrapGuard(GroupContext context)
 {
-    // Polling is needed because neither another group's status nor a timeout wakes this loop.
+    // The decision depends on another group's status and on timeouts. Neither wakes this group's loop, so the guard polls.
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100), PollIntervalPerGroup = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan SyncRetry = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(30);
 
     private readonly TimeSpan _startedAt = context.Now;
 
-    // For each voter of the anchor group (DefinitionRegistry.Anchor): when to retry the catalog exchange, or null once it has succeeded.
+    // The anchor group (DefinitionRegistry.Anchor) is an existing group whose quorum this node must reach before it bootstraps a new group.
+    // This maps each voter of the anchor group to the time at which to retry the peer catalog exchange, or to null once the exchange has
+    // succeeded.
     private readonly Dictionary<PeerId, TimeSpan?> _syncs = [];
     private TimeSpan? _waitingSince;
     private bool _hasWarnedOfSilence;
@@ -30,11 +32,13 @@ internal sealed class BootstrapGuard(GroupContext context)
     // All groups of a node together poll at most a thousand times per second.
     private TimeSpan PollDelay => context.Node.Definitions.Count * PollIntervalPerGroup is var delay && delay > PollInterval ? delay : PollInterval;
 
-    /// <summary>Decides what the voter may do now.</summary>
+    /// <summary>Decides whether this voter may bootstrap the group now.</summary>
     /// <param name="group">The group that the node has joined.</param>
     /// <param name="peers">The groups of the same name that peers announce.</param>
-    /// <param name="formerMembers">The last known members of the stored Available group whose data would seed this group.</param>
-    /// <param name="bonds">The group's bonds.</param>
+    /// <param name="formerMembers">
+    /// The last known members of a persisted <c>Safety.Available</c> group whose data would become this group's initial state (its seed).
+    /// </param>
+    /// <param name="bonds">The group's connections to other members.</param>
     public BootstrapDecision Evaluate(Resolution group, List<GroupSighting> peers, IReadOnlyList<PeerId> formerMembers, BondManager bonds)
     {
         var age = context.Now - _startedAt;
@@ -60,15 +64,15 @@ internal sealed class BootstrapGuard(GroupContext context)
         return decision;
     }
 
-    // The catalog lists a killed node for minutes. Such a node is ignored if it stored nothing on disk and was gone before this node
-    // started.
+    // A killed node remains in the catalog for minutes. Ignore a node's announcement if the node did not persist the group and was last
+    // seen before this node started.
     private bool MayBeAlive(GroupSighting sighting) => sighting.Has(SightingFacts.Stored) || context.Node.ClusterId is not null
         || (sighting.Peer is { } peer && context.Discovery.Driver.State.Signed.TryGetValue(peer, out var entry)
             && (entry.Version.Update >= context.Discovery.Driver.Local.FirstStart || !sighting.Has(SightingFacts.Bootstrapped)));
 
     /// <summary>
-    /// Returns a reason to wait if nodes that would know of an existing group have not responded, or null. These are a quorum of the anchor
-    /// group if it has other voters, and otherwise the configured peers.
+    /// Returns a reason to wait, or null if there is none. This node waits for responses from the nodes that would know whether the group
+    /// already exists: a quorum of the anchor group, or the configured peers if this node knows no anchor group with other voters.
     /// </summary>
     private string? FindReasonToWait(List<GroupSighting> peers, BondManager bonds)
     {
@@ -97,8 +101,9 @@ internal sealed class BootstrapGuard(GroupContext context)
     }
 
     /// <summary>
-    /// Whether this node has contacted a quorum of the anchor group. Quorums overlap, so if two replicas each exchange catalogs with a
-    /// quorum after opening a group, the later one learns of the earlier one. The minority side of a partition cannot bootstrap at all.
+    /// Returns whether this node has contacted a quorum of the anchor group. Any two quorums overlap. So if two replicas each open a group
+    /// and then exchange catalogs with a quorum, the second replica learns about the first. The minority side of a partition cannot
+    /// bootstrap at all.
     /// </summary>
     private bool HasContactedQuorum(GroupDriver anchor, BondManager bonds)
     {

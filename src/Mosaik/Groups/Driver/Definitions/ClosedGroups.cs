@@ -7,12 +7,16 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Finds the groups that the data directory holds and the application has not opened, so that the node announces them. Without that, a replica
-/// with an empty disk would bootstrap a second group of the same name after a rollback (docs/protocol/definitions.md#closed-groups).
+/// Announces closed groups to peers. A closed group is stored in the data directory but has not been opened by the application, for example
+/// after a deployment rollback. Without the announcement, a replica with an empty disk would bootstrap a second group with the same name
+/// (docs/protocol/definitions.md#closed-groups).
 /// </summary>
 internal sealed class ClosedGroups(GroupsContext context, DataFolder data)
 {
-    /// <summary>A group that the application has not opened this long after the start counts as closed, and no longer as about to be opened.</summary>
+    /// <summary>
+    /// How long after startup the application is expected to open its groups. A stored group that is still not open then is considered
+    /// closed.
+    /// </summary>
     private static readonly TimeSpan OpeningTime = TimeSpan.FromSeconds(3);
 
     /// <summary>Announces the stored groups before the node contacts any peer. Returns false if there are none. The call blocks.</summary>

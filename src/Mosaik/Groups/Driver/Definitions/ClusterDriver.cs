@@ -25,10 +25,10 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
 
     public bool AffectsReadiness => true;
 
-    /// <summary>Stores the ids; null without a data directory.</summary>
+    /// <summary>The file that persists the cluster ids, or null if the node has no data directory.</summary>
     public ClusterFile? File { get; } = context.Data is { } data ? new(context, data) : null;
 
-    /// <summary>The cluster id that the operator should configure, or null if neither this node nor its peers know one.</summary>
+    /// <summary>The cluster id that the operator should configure, or null if neither this node nor its peers know a cluster id.</summary>
     public Guid? Id
     {
         get
@@ -39,12 +39,14 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         }
     }
 
-    /// <summary>The reason to suspend all groups while the cluster found differs from the configured one; otherwise null.</summary>
+    /// <summary>
+    /// The reason for suspending all groups if the cluster id on disk or on the peers differs from the configured id; otherwise null.
+    /// </summary>
     public GroupSuspension? Mismatch => _mismatch;
 
     /// <summary>
-    /// Whether the configured cluster id lets this node bootstrap a group. Groups without a quorum can merge later, so they only require
-    /// that the cluster id is confirmed.
+    /// Returns whether the configured cluster id allows this node to bootstrap a group. Groups that need no quorum can be merged later, so
+    /// for those groups it is enough that a peer or the data directory has confirmed the id.
     /// </summary>
     public bool AllowsBootstrap(bool requiresQuorum)
     {
@@ -52,7 +54,9 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
             return requiresQuorum ? _core.AllowsBootstrap : _core.IsConfirmed;
     }
 
-    /// <summary>Whether groups may bond with a peer. Returns false if the peer's cluster differs from the configured one.</summary>
+    /// <summary>
+    /// Returns whether groups may connect to a peer. Returns false if the peer belongs to a different cluster than the configured cluster.
+    /// </summary>
     public bool Admits(SignedPeerEntry? peer)
     {
         if (context.ClusterId is null || peer?.Entry.TicketsOf(Descriptions.GroupDefinitions).FirstOrDefault() is not { } ticket)
@@ -70,7 +74,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     }
 
     /// <summary>Reads the data directory before the node contacts any peer. The call blocks.</summary>
-    /// <param name="hasData">Whether the directory has entries of a group with a quorum.</param>
+    /// <param name="hasData">Whether the directory contains log entries of a quorum-based group.</param>
     public void Start(bool hasData)
     {
         if (context.ClusterId is not null)
@@ -80,7 +84,8 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
             _core.Restore(File?.Load() ?? [], hasData);
             Update();
 
-            // New replicas of two clusters would otherwise bond with each other, and one cluster would fence the other through that bond.
+            // Announce the configured id even before it is confirmed. Otherwise, new replicas of two different clusters could connect to
+            // each other, and one cluster would be fenced (refuse all calls) because their logs conflict.
             if (!_core.IsConfirmed && context.ClusterId is { } configured)
                 context.Definitions.AnnounceCluster([configured], isConfirmed: false);
         }
@@ -97,7 +102,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         }
     }
 
-    /// <summary>Called after each step of a group with a quorum that is online.</summary>
+    /// <summary>Called by each quorum-based group after every iteration of its loop while the group is online.</summary>
     public void OnGroupOnline(PeerId leader)
     {
         if (_isEstablished || (leader != context.LocalId && !context.Discovery.Driver.State.Signed.ContainsKey(leader)))

@@ -4,10 +4,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
-/// <summary>Keeps the cluster's ids in the data directory (docs/protocol/definitions.md#cluster-id). Thread-safe.</summary>
+/// <summary>Persists the cluster ids in the data directory (docs/protocol/definitions.md#cluster-id). Thread-safe.</summary>
 internal sealed class ClusterFile(GroupsContext context, DataFolder data)
 {
-    /// <summary>The name of the file, and of the line that a backup adds to its file <c>group</c>.</summary>
+    /// <summary>The file name. It is also the key under which a backup records the cluster ids in its <c>group</c> metadata file.</summary>
     public const string Name = "cluster";
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(30), ShutdownWait = TimeSpan.FromSeconds(2);
@@ -18,11 +18,14 @@ internal sealed class ClusterFile(GroupsContext context, DataFolder data)
     private volatile bool _isStopping;
     private bool _isStarted;
 
-    /// <summary>Parses whitespace-separated ids. It skips corrupted ids, which the node learns from its peers again.</summary>
+    /// <summary>Parses whitespace-separated ids. Corrupted ids are skipped, because the node can learn them from its peers again.</summary>
     public static IEnumerable<Guid> Parse(string? text) =>
         (text ?? "").Split().Select(static word => Guid.TryParseExact(word, "D", out var id) ? id : default(Guid?)).OfType<Guid>();
 
-    /// <summary>Reads the ids of the directory and of the backups that were restored into it, and starts to store changes. The call blocks.</summary>
+    /// <summary>
+    /// Reads the cluster ids from the data directory and from any backups restored into the directory, and starts the background writer.
+    /// The call blocks.
+    /// </summary>
     /// <exception cref="StorageException">The directory cannot be read.</exception>
     public List<Guid> Load()
     {
@@ -47,7 +50,7 @@ internal sealed class ClusterFile(GroupsContext context, DataFolder data)
         _changed.Set();
     }
 
-    /// <summary>Waits for the last write, unless the disk hangs.</summary>
+    /// <summary>Stops the background writer and waits for the last write. The wait has a timeout in case the disk hangs.</summary>
     public async Task StopAsync()
     {
         _isStopping = true;

@@ -6,8 +6,9 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Runs the <see cref="DefinitionResolver"/> of one group on the groups found on disk and in the catalog, and announces the result. Only
-/// the group's loop uses it.
+/// Determines which group this node joins for a definition (a group's name and configuration). Passes the groups with the same name that
+/// were found on disk or announced by peers (sightings) to the <see cref="DefinitionResolver"/>, and announces the result in the local peer
+/// entry. Used only on the group's event loop.
 /// </summary>
 internal sealed class DefinitionDriver(GroupContext context, GroupListing listing)
 {
@@ -19,7 +20,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     private GroupSuspension? _mismatch;
     private BootstrapGuard? _bootstrap;
 
-    /// <summary>The groups of the same name in the data directory; null before it has been read.</summary>
+    /// <summary>The groups with the same name in the data directory, or null until the directory has been scanned.</summary>
     public DirectoryScan? Scan { get; set; }
 
     /// <summary>The group that the definition resolves to.</summary>
@@ -28,7 +29,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     /// <summary>The conflict with another definition or cluster; null if there is none.</summary>
     public GroupSuspension? Conflict { get => _mismatch ?? field; private set; }
 
-    /// <summary>Whether this voter may bootstrap the group; null once its log has a voter set.</summary>
+    /// <summary>Whether this voter may bootstrap the group. Null once the log contains a voter set.</summary>
     public BootstrapDecision? Bootstrap { get; private set; }
 
     /// <summary>When <see cref="Advance"/> has to be called again.</summary>
@@ -73,15 +74,16 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
 
         Bootstrap = (_bootstrap ??= new BootstrapGuard(context)).Evaluate(Resolution, _peers, Scan?.SeedMembers ?? [], bonds);
         if (progress == LocalProgress.HasEntries)
-            Bootstrap = Bootstrap with { ConvertsSeed = false }; // this node is already receiving the data that another node has converted
+            Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the old data, and this node is receiving it
     }
 
-    /// <summary>Updates the local peer entry after a loop step, if the member's state has changed.</summary>
+    /// <summary>Updates the local peer entry after a loop iteration, if the member's state has changed.</summary>
     /// <param name="core">The Raft core.</param>
     /// <param name="isStored">Whether the member keeps its log on disk.</param>
     public void Announce(RaftCore core, bool isStored)
     {
-        // Only voters confirm the cluster: reading another service's group does not prove that this service still has its own data.
+        // Only a voter confirms the cluster id. A non-voter may be reading another service's group, which does not prove that this service
+        // still has its own data.
         if (context.RequiresQuorum && !context.IsSuspended && core is { IsVoter: true, Online: true, Voters.Count: > 0, Leader: { } leader })
             context.Node.Cluster.OnGroupOnline(leader);
         var hasEntries = !core.LogPosition.Index.IsZero;
@@ -111,7 +113,8 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
         if (!context.IsSuspended)
             return Describe(context.Options, own with { Seed = facts.HasFlag(SightingFacts.Bootstrapped) ? null : Resolution.Seed?.Seed }, facts);
 
-        // A replica with an empty disk has to learn that the data exists, although no node serves it.
+        // Announce stored data even while suspended. A replica with an empty disk must learn that the data exists, even if no node is
+        // serving it.
         if (Resolution.Conflict is { Peer: null } other)
             return Describe(context.Options, other, OnDisk | SightingFacts.Voter | SightingFacts.Suspended);
         return (facts & OnDisk) == OnDisk ? Describe(context.Options, own, facts | SightingFacts.Suspended) : null;
@@ -121,7 +124,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     {
         var peers = context.Node.Definitions.Peers;
         if (progress == LocalProgress.None)
-            context.Node.Cluster.Refresh(); // catalog updates reach the groups a little later
+            context.Node.Cluster.Refresh(); // refresh now, because catalog notifications reach the groups with a delay
         _mismatch = context.Node.Cluster.Mismatch;
         var seen = (peers.Version, listing.SiblingsOpened, progress);
         if (seen == _seen || context.Options.IsPlain)

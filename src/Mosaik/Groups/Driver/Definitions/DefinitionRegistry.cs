@@ -6,16 +6,20 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
-/// <summary>The groups that are open on this node, and what its peer entry says about them. Thread-safe.</summary>
-/// <remarks>The list of ids and the announced definitions change in one step, so a peer never sees one without the other.</remarks>
+/// <summary>
+/// Tracks the groups that are open on this node, and announces their ids and definitions (name and configuration) in the node's peer entry.
+/// Groups with the same name form a family. Thread-safe.
+/// </summary>
+/// <remarks>The group ids and the definitions in the peer entry are updated atomically, so peers always see a consistent pair.</remarks>
 internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvider time)
 {
-    /// <summary>The number of closed groups that the peer entry announces.</summary>
+    /// <summary>The maximum number of closed groups (stored on disk but not open) that the peer entry announces.</summary>
     public const int MaxClosedGroups = 16;
 
     private const int MaxFormerIds = 4096;
 
-    // Each new peer entry wakes all groups of all peers. Above this number of groups, their progress is therefore announced in batches.
+    // Every update of the peer entry wakes all groups on all peers. A node with more groups than this therefore batches its announcements
+    // of group state changes.
     public const int MaxUnbatchedGroups = 64;
     private static readonly TimeSpan BatchDelayPerGroup = TimeSpan.FromMilliseconds(0.5);
 
@@ -36,8 +40,9 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
     public PeerDefinitions Peers { get; } = new();
 
     /// <summary>
-    /// The anchor group, whose quorum must be reachable before this node bootstraps another group. It is the bootstrapped group with the
-    /// smallest id among those that follow <c>Replicas</c>, or null if there is none.
+    /// The anchor group: an existing group whose quorum must be reachable before this node bootstraps another group. Of the bootstrapped
+    /// groups whose voter count comes from the <c>Replicas</c> setting, this is the group with the smallest id. Null if there is no such
+    /// group.
     /// </summary>
     public GroupDriver? Anchor
     {
@@ -57,7 +62,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <summary>The group that runs under an id.</summary>
+    /// <summary>Returns the open group with the given id, or null.</summary>
     public GroupDriver? Find(GroupId id)
     {
         lock (_lock)
@@ -70,7 +75,7 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             return _byFamily.ContainsKey(family);
     }
 
-    /// <summary>Announces a group that is on the disk, unless a group of its family is open or the limit has been reached.</summary>
+    /// <summary>Announces a closed group, unless a group of the same family is open or <see cref="MaxClosedGroups"/> has been reached.</summary>
     public void AnnounceClosed(UniqueId family, GroupSighting group)
     {
         lock (_lock)
@@ -91,9 +96,11 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <summary>Lists a group under its configured id.</summary>
+    /// <summary>Registers a group under its configured id and adds it to the peer entry.</summary>
     /// <exception cref="EntryLimitException">The group does not fit into the peer entry.</exception>
-    /// <exception cref="MosaikConfigurationException">Another definition of this node has joined that id.</exception>
+    /// <exception cref="MosaikConfigurationException">
+    /// This node has already joined the group with that id through a different definition.
+    /// </exception>
     public GroupListing Add(GroupDefinition definition, GroupSighting? first)
     {
         lock (_lock)
@@ -223,7 +230,8 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             if (listing.Driver is null)
                 throw;
 
-            // Members find a running group through their bonds as well, so it continues without being listed.
+            // The peer entry is full. A running group continues unlisted, because members also learn about each other over their existing
+            // connections.
         }
     }
 

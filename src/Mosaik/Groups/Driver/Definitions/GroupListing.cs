@@ -10,28 +10,35 @@ internal sealed class GroupListing(DefinitionRegistry registry, GroupDefinition 
 
     public GroupDefinition Definition => definition;
 
-    /// <summary>The driver; null while it is being created.</summary>
+    /// <summary>The group's driver, or null while the driver is being created.</summary>
     public GroupDriver? Driver { get; set; }
 
-    /// <summary>The id under which the group runs. The registry's lock guards it.</summary>
+    /// <summary>The id that the group currently uses. Guarded by the registry's lock.</summary>
     public GroupId Id { get; set; } = definition.Id;
 
-    /// <summary>The id in the peer entry; null if there is none. The registry's lock guards it.</summary>
+    /// <summary>
+    /// The group id that is published in the local peer entry, or null if the group is not published. Guarded by the registry's lock.
+    /// </summary>
     public GroupId? Listed { get; set; }
 
-    /// <summary>Changes whenever the node opens another definition of the same name.</summary>
+    /// <summary>
+    /// A counter that is incremented whenever the node opens a sibling: a group with the same name but a different configuration.
+    /// </summary>
     public int SiblingsOpened => Volatile.Read(ref _siblingsOpened);
 
-    /// <summary>Moves the group to another id, unless the node has opened that id too or has left the group.</summary>
+    /// <summary>
+    /// Changes the id that the group uses. Returns false if another open group on this node has that id, or if the node has left this
+    /// group.
+    /// </summary>
     public bool TryMove(GroupId id) => registry.TryMove(this, id);
 
     /// <summary>Updates the peer entry.</summary>
-    /// <param name="isListed">Whether peers should bond with this node.</param>
+    /// <param name="isListed">Whether to list the group's id, so that other members connect to this node.</param>
     /// <param name="group">The local state of the group, or null to announce nothing.</param>
     /// <param name="isAnchor">Whether the group is eligible as <see cref="DefinitionRegistry.Anchor"/>.</param>
     public void Announce(bool isListed, GroupSighting? group, bool isAnchor) => registry.Announce(this, isListed, group, isAnchor);
 
-    /// <summary>Wakes the group when the node opens another definition of the same name, which may resolve a conflict.</summary>
+    /// <summary>Wakes the group when the node opens a sibling, because this may resolve a configuration conflict.</summary>
     public void OnSiblingOpened()
     {
         Interlocked.Increment(ref _siblingsOpened);

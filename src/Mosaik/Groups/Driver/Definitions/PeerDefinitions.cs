@@ -8,16 +8,22 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Definitions;
 
-/// <summary>The groups that the peers in the catalog announce, decoded once for all local groups. Thread-safe.</summary>
+/// <summary>
+/// Caches the group definitions (name and configuration) that peers announce in the catalog, so that each announcement is decoded once for
+/// all local groups. Thread-safe.
+/// </summary>
 internal sealed class PeerDefinitions
 {
-    /// <summary>The largest voter count that is recognized in the id of a group without an announced definition.</summary>
+    /// <summary>
+    /// If a peer lists a group id without a definition, the voter count is inferred by computing the id for each count up to this limit.
+    /// </summary>
     private const int MaxInferredVoters = 15;
 
     private readonly Lock _lock = new();
     private readonly SortedDictionary<PeerId, PeerAnnouncement> _peers = [];
 
-    // Hashing the ids again for each change of the catalog would dominate the startup of a node with many groups.
+    // Caches the candidate ids for each definition. Recomputing these hashes on every catalog change would dominate the startup time of a
+    // node with many groups.
     private readonly ConditionalWeakTable<GroupDefinition, List<GroupSighting>> _variants = [];
     private object? _catalog;
     private long _version;
@@ -76,14 +82,15 @@ internal sealed class PeerDefinitions
         return found;
     }
 
-    /// <summary>The cluster ids of each peer that announces some.</summary>
+    /// <summary>Returns one list of cluster ids per peer, omitting peers that announce no cluster id.</summary>
     public List<List<Guid>> ClusterIds()
     {
         lock (_lock)
             return [.. _peers.Values.Select(static peer => peer.Cluster).Where(static ids => ids.Count > 0)];
     }
 
-    // A peer that announces no definition does not report the state of its group, so the group is assumed to be bootstrapped.
+    // Computes the ids that the group would have with each voter count. A peer that lists only an id does not report the group's state, so
+    // the group is assumed to be bootstrapped.
     private static List<GroupSighting> VariantsOf(GroupDefinition definition) =>
     [
         .. Enumerable.Range(0, MaxInferredVoters + 1).Select(static voters => Safety.Of(voters, 0)).Append(definition.Safety).Distinct()

@@ -11,8 +11,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
-/// Prevents a node from using stored entries or peers whose serialized types it would misread (docs/protocol/layouts.md#groups). Only the
-/// group's loop uses it, except for <see cref="Members"/>.
+/// Prevents this node from misreading data that another application release has written. Compares the layouts (serialization schemas) of
+/// the local types with the layouts recorded on disk and announced by peers (docs/protocol/layouts.md#groups). Used only on the group's
+/// event loop, except for <see cref="Members"/>.
 /// </summary>
 internal sealed class LayoutGuard
 {
@@ -21,24 +22,26 @@ internal sealed class LayoutGuard
     private GroupId _group;
     private string? _reported;
 
-    // The peer process that caused the conflict, if the conflict is resolved when that process exits.
+    // The peer process whose exit will resolve the conflict. Null if there is no conflict or the conflict is permanent.
     private (PeerId Peer, long Start)? _conflictingProcess;
 
     private LayoutGuard(GroupContext context, GroupLayouts own) => (_context, _own, _group, Record) = (context, own, context.GroupId, new(own.Data));
 
-    /// <summary>The type layout of the group's entries, as far as this node knows it.</summary>
+    /// <summary>
+    /// The layout of the group's log entries: the local layout, merged with the compatible layouts found on disk and on peers.
+    /// </summary>
     public LayoutRecord Record { get; private set; }
 
     /// <summary>The type conflict that suspends this node, or null.</summary>
     public GroupSuspension? Conflict { get; private set; }
 
-    /// <summary>Whether the conflict is with the node's own directory, which therefore stays closed.</summary>
+    /// <summary>Whether the conflict is with the data in this node's own directory. If so, the directory is not opened.</summary>
     public bool RefusesDirectory { get; private set; }
 
     /// <summary>The members that run other, compatible releases.</summary>
     public MemberTypes Members { get; } = new();
 
-    /// <summary>The guard of a group; null if its types are not checked.</summary>
+    /// <summary>Creates the guard for a group, or returns null if the group's types are not checked.</summary>
     public static LayoutGuard? Create(GroupContext context, GroupLayouts? layouts)
     {
         if (layouts is null || context.Options.IsPlain)
@@ -49,7 +52,7 @@ internal sealed class LayoutGuard
         return null;
     }
 
-    /// <summary>Resets the guard if the group id has changed. It is called before a member starts.</summary>
+    /// <summary>Resets the guard if the group id has changed. Called before the Raft core starts.</summary>
     public void Prepare()
     {
         if (_group != _context.GroupId)
@@ -57,7 +60,8 @@ internal sealed class LayoutGuard
     }
 
     /// <summary>
-    /// Compares the layout of a directory with this release, without changing any file. It runs in the disk job that the loop waits for.
+    /// Compares the layout recorded in a directory with this release's layout, without modifying any file. Runs on a disk worker thread
+    /// while the loop waits.
     /// </summary>
     /// <returns>False if the directory has entries that this release would misread.</returns>
     /// <exception cref="IOException">The directory cannot be read.</exception>
@@ -71,7 +75,8 @@ internal sealed class LayoutGuard
             return true;
         }
 
-        // A directory without entries has nothing to protect, and may come from a release that the group has never admitted.
+        // Accept a directory without log entries regardless of its layout. It contains no data to misread, and may have been created by a
+        // release that the group rejected.
         if (stored.Equals(Record.Layout) || !FolderProbe.Of(directory, file).HasEntries)
             return true;
         if (Record.Layout.FindConflict(stored) is { } conflict)
@@ -82,8 +87,8 @@ internal sealed class LayoutGuard
     }
 
     /// <summary>
-    /// The layout to record when an accepted directory is opened. A directory with entries keeps its stored layout until the log grows
-    /// (<see cref="Persistence.Driver.GroupFileRecorder.Start"/>).
+    /// Returns the layout to record when a compatible directory is opened. A directory with log entries keeps its stored layout until a new
+    /// entry is appended (<see cref="Persistence.Driver.GroupFileRecorder.Start"/>).
     /// </summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>
     public LayoutRecord RecordAtOpen(IDisk directory) =>
@@ -96,7 +101,7 @@ internal sealed class LayoutGuard
     public LayoutClaim ClaimOf(LocalProgress progress, int members) => new(Record.Layout, progress, members) { Query = _own.Query, Result = _own.Result };
 
     /// <summary>Checks the layouts in the handshake of an authenticated peer. A peer that sends no layout is trusted.</summary>
-    /// <returns>Whether the two may bond.</returns>
+    /// <returns>True if the layouts are compatible, so that the two nodes may connect.</returns>
     public bool Admits(SignedPeerEntry peer, BondExtension? extension, LayoutClaim own)
     {
         if (extension?.Layouts is not { } claim)
@@ -114,7 +119,8 @@ internal sealed class LayoutGuard
 
         if (own.YieldsTo(claim, _context.RequiresQuorum) && Conflict is null)
         {
-            // Persisted data returns when its node restarts, so starting empty in the meantime would split the group.
+            // If the peer has persisted data and this node has none, keep the conflict after the peer exits. The peer will restart with its
+            // data, so bootstrapping an empty group in the meantime would cause a split brain.
             var isPermanent = extension.StartId is not null && claim.Progress == LocalProgress.HasEntries && own.Progress != LocalProgress.HasEntries;
             (Conflict, _conflictingProcess) = (Suspension($"it exists on {peer.Id:N}, which runs a release", conflict), isPermanent ? null : (peer.Id, peer.Version.Start));
         }
@@ -126,14 +132,15 @@ internal sealed class LayoutGuard
         return false;
     }
 
-    /// <summary>Removes the state of peers that have left. It runs in every step.</summary>
+    /// <summary>Removes the state of peers that have left. Runs in every loop iteration.</summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
         if (_conflictingProcess is var (peer, start)
             && !(_context.Discovery.Catalog.GetSigned(peer) is { } entry && entry.Version.Start == start && entry.Entry.Groups.Contains(_group)))
             (Conflict, _conflictingProcess) = (null, null);
 
-        // A voter that is restarting will have to apply what is committed meanwhile, perhaps with the same release.
+        // Keep the type information of disconnected voters. A voter may restart with the same release, and must then apply the commands
+        // that were committed in its absence.
         foreach (var member in Members.Peers)
         {
             if (!bonds.TryGet(member, out _) && !IsVoter(core, member))

@@ -3,7 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Layouts;
 
-/// <summary>Log messages about the types of a group's members; event ids 4270 to 4279.</summary>
+/// <summary>
+/// Log messages about incompatible serialized types in a group (event ids 4270 to 4279). A layout is a type's serialization schema.
+/// </summary>
 internal static partial class LayoutsLog
 {
     [LoggerMessage(4270, LogLevel.Error, "Group {Group:N}: this node does not replicate with {Peer:N}, because their types are incompatible. {Conflict}")]

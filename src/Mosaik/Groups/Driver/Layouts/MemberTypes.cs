@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Layouts;
 
 /// <summary>
-/// The members that cannot read all commands or queries of this release. It has at most one entry for each bond and voter. The group's loop
-/// writes it, and any thread reads it.
+/// Tracks the group members whose application release cannot decode all of this release's commands or queries. There is at most one entry
+/// per connected member or voter. Only the group's event loop writes to this class; any thread may read it.
 /// </summary>
 internal sealed class MemberTypes
 {
@@ -14,17 +14,23 @@ internal sealed class MemberTypes
     /// <summary>Whether some member cannot read all commands.</summary>
     public bool HasGaps => Array.Exists(_members, static member => member.Gap is not null);
 
-    /// <summary>The members that have an entry.</summary>
+    /// <summary>The ids of the tracked members.</summary>
     public PeerId[] Peers => _members is [_, ..] members ? Array.ConvertAll(members, static member => member.Peer) : [];
 
-    /// <summary>Replaces the entry of a member, or removes it if both are null.</summary>
+    /// <summary>
+    /// Records which parts of the command type a member cannot decode (<paramref name="gap"/>) and why it cannot answer queries
+    /// (<paramref name="queryConflict"/>). Removes the member if both arguments are null.
+    /// </summary>
     public void Set(PeerId peer, LayoutGap? gap, string? queryConflict)
     {
         var others = Array.FindAll(_members, member => member.Peer != peer);
         _members = gap is null && queryConflict is null ? others : [.. others, new Member(peer, gap, queryConflict)];
     }
 
-    /// <summary>Names a member and the part of an encoded command that it does not know; null if all members can read the command.</summary>
+    /// <summary>
+    /// Checks whether all members can decode a command. Returns null if they can, or otherwise a message that names a member and the part
+    /// of the command that this member cannot decode.
+    /// </summary>
     public string? FindUnknown(ReadOnlySpan<byte> command)
     {
         foreach (var member in _members)
@@ -36,7 +42,7 @@ internal sealed class MemberTypes
         return null;
     }
 
-    /// <summary>Why a member cannot answer this node's queries; null if it can.</summary>
+    /// <summary>Returns the reason why the leader cannot answer this node's queries, or null if the query types are compatible.</summary>
     public string? FindQueryConflict(PeerId leader)
     {
         foreach (var member in _members)

@@ -4,7 +4,7 @@ using Mosaik.Diagnostics;
 
 namespace Mosaik.Groups.Driver.Reporting;
 
-/// <summary>The instruments <c>mosaik.groups.bonds.*</c> of one group.</summary>
+/// <summary>The <c>mosaik.groups.bonds.*</c> metrics of one group. A bond is the connection between two members.</summary>
 internal sealed class BondMetrics(Meter meter, TagList labels)
 {
     private readonly GuardedGauge _active = meter.CreateGauge<long>(

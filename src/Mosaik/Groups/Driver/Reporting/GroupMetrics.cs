@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Reporting;
 
-/// <summary>The instruments <c>mosaik.groups.*</c> of one group.</summary>
+/// <summary>The <c>mosaik.groups.*</c> metrics of one group.</summary>
 internal sealed class GroupMetrics
 {
     private readonly GuardedCounter _active;

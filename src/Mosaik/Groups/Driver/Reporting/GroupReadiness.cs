@@ -16,7 +16,10 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
     private TimeSpan? _bootstrappingSince;
     private TimeSpan? _leaderlessSince;
 
-    /// <summary>The label of a collection starts with its kind, which for a priority queue is the name that Rust mosaik gives it.</summary>
+    /// <summary>
+    /// The component kind: the first word of a collection's label, or "group". A priority queue's label uses the name from Rust mosaik,
+    /// "depq", which is shown as "queue".
+    /// </summary>
     public string Kind => group.Options is { Collection: not null, Label: { } label } ? label.Split(' ')[0].Replace("depq", "queue", StringComparison.Ordinal) : "group";
 
     public string Name => (group.Options.Collection is { } collection ? collection.Name : group.Options.Name ?? group.Id.Name) ?? $"{group.Id:S}";
@@ -25,7 +28,9 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
 
     public bool HasQuorum => group.Driver.Status.Current is { IsOnline: true, Core.QuorumStatus.Needed: > 1 };
 
-    /// <summary>Whether too few replicas have opened the group, so that a call would wait for a leader in vain.</summary>
+    /// <summary>
+    /// Whether too few replicas have opened the group to elect a leader. If so, there is no point in a call waiting for a leader.
+    /// </summary>
     public bool IsAwaitingReplicas => group.Driver.Status.Current is { TimesOnline: 0, Core.QuorumStatus.Needed: > 0 }
         && Check(context.Discovery.Driver.Readiness.GetContext()).State == ComponentState.AwaitingReplicas;
 

@@ -46,7 +46,10 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
         }
     }
 
-    /// <summary>Starts timing a write, unless another is being timed. Unsampled writes cost only a comparison.</summary>
+    /// <summary>
+    /// Starts timing a write, unless another write is already being timed. This sampling reduces the overhead for all other writes to a
+    /// null check.
+    /// </summary>
     public void OnWriteStarted(object call)
     {
         if (_sampledCall is null)

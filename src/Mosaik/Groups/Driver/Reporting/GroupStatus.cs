@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Reporting;
 
 /// <summary>An immutable view of a group's leader, commit index, voters and event counters, which any thread can read.</summary>
-/// <param name="Core">The status of the Raft core. Its value equality determines whether the status has changed.</param>
+/// <param name="Core">The status of the Raft core. It is compared by value to detect changes.</param>
 internal sealed record GroupStatus(RaftStatus Core)
 {
     public PeerId? Leader => Core.Leader;
@@ -39,10 +39,13 @@ internal sealed record GroupStatus(RaftStatus Core)
     /// <summary>The most recent leader, even while there is no current leader.</summary>
     public PeerId? LastLeader { get; private init; }
 
-    /// <summary>Whether the member has finished joining (<see cref="RaftStatus.IsSettled"/>) at some time since it last had no state.</summary>
+    /// <summary>
+    /// Whether the member has finished joining (<see cref="RaftStatus.IsSettled"/>) at least once. Reset when the member discards its
+    /// state.
+    /// </summary>
     public bool HasSettled { get; private init; }
 
-    /// <summary>Whether the state machine has data of the group, which may be stale.</summary>
+    /// <summary>Whether the state machine contains the group's data. The data may be stale.</summary>
     public bool HasState => TimesOnline > 0 && Suspension is not { LacksState: true };
 
     /// <summary>The number of times that a leader became known.</summary>

@@ -1,13 +1,13 @@
 namespace Mosaik.Groups.Driver.Reporting;
 
-/// <summary>Provides the cancellation token of this node's current leadership.</summary>
+/// <summary>Provides a token that is canceled when this node loses leadership.</summary>
 internal sealed class LeadershipSource
 {
     private static readonly CancellationToken Cancelled = new(canceled: true);
 
     private CancellationTokenSource? _current;
 
-    /// <summary>A token that is canceled unless this node is the leader.</summary>
+    /// <summary>The token for the current term as leader, or an already canceled token if this node is not the leader.</summary>
     public CancellationToken Token => Volatile.Read(ref _current)?.Token ?? Cancelled;
 
     /// <summary>Creates a new token when this node becomes the leader.</summary>

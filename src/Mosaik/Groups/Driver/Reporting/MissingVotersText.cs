@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// <summary>Explains why a group has no quorum or is suspended.</summary>
 internal static class MissingVotersText
 {
-    /// <summary>Returns a clause for a message, or null if the group has a leader or enough voters.</summary>
+    /// <summary>Returns the explanation as a clause to embed in a message, or null if the group has a leader or enough voters.</summary>
     public static string? Of(in RaftStatus status)
     {
         if (status.Suspension is { } suspension)

@@ -36,7 +36,9 @@ internal sealed class ObservedValue<T>(T initial, TaskScheduler scheduler)
         }
     }
 
-    /// <summary>Marks the value as final, and fails all current and future waiters whose predicate it does not satisfy.</summary>
+    /// <summary>
+    /// Stops publishing and fails all current waiters. Later waits also fail, unless the last published value satisfies their predicate.
+    /// </summary>
     public void Fail(Exception error)
     {
         lock (_lock)

@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Reporting;
 
-/// <summary>Logs and counts the events of a group's core.</summary>
+/// <summary>Logs the events of a group's Raft core and updates the related metrics.</summary>
 internal sealed class RaftEventLog(GroupContext context)
 {
     private PeerId? _lastLeader;
@@ -13,7 +13,7 @@ internal sealed class RaftEventLog(GroupContext context)
     {
         var (logger, group) = (context.Logger, context.GroupId);
         if (isSuspended && item is RaftEvent.NoQuorum or RaftEvent.WaitsForData)
-            return; // the suspension is the cause, and has been logged
+            return; // these events result from the suspension, which is already logged
         context.Statistics.OnEvent(item);
         switch (item)
         {

@@ -49,7 +49,8 @@ internal sealed class StatusPublisher
         Invariant.Holds(_context.Loop.IsCurrent);
         foreach (var divergence in divergences)
         {
-            // A replaced history has its own log event, and is not reported as a fault.
+            // In a quorum-based group, a rollback to zero means that the whole log was replaced, for example by a restored backup. That
+            // case is logged separately and is not reported as a fault.
             var isReplaced = _context.RequiresQuorum && divergence.To == LogCursor.Zero;
             if (divergence.IsRebuilt && !isReplaced)
                 GroupsLog.Diverged(_context.Logger, _context.GroupId, divergence.From, divergence.To, divergence.Leader);
@@ -64,9 +65,9 @@ internal sealed class StatusPublisher
         }
     }
 
-    /// <summary>Publishes the status at the end of a step.</summary>
+    /// <summary>Publishes the status at the end of an iteration of the group's event loop.</summary>
     /// <param name="current">The status of the Raft core.</param>
-    /// <param name="bonds">The number of bonds.</param>
+    /// <param name="bonds">The number of connected members.</param>
     public void Publish(in RaftStatus current, int bonds)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
@@ -120,7 +121,8 @@ internal sealed class StatusPublisher
         _context.Metrics.Committee(voters, others);
     }
 
-    // Only the nodes with a disk warn, because their configuration promises durability. A voter set that is changing is not final.
+    // Warns if a majority of the voters has no data directory. Only nodes that have a data directory warn, because their configuration
+    // shows that durability is expected. The check is skipped while the voter set is changing.
     private void CheckDisks(in RaftStatus status)
     {
         var voters = status.VoterRecords;

@@ -7,8 +7,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Traces;
 
 /// <summary>
-/// Creates tracing spans for the commands that this member applies, each in the trace of its caller. Only the group's loop uses it, and
-/// only while a trace listener is attached.
+/// Creates tracing spans for the commands that this member applies. Each span belongs to the trace of the caller that submitted the
+/// command. Used only on the group's event loop, and only while a trace listener is attached.
 /// </summary>
 internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func<bool> isLeader)
 {
@@ -40,7 +40,10 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         ShareContext(call, range, batch.Term);
     }
 
-    /// <summary>Records that the leader has appended a local <c>FeedAsync</c> call, whose caller does not wait until it is applied.</summary>
+    /// <summary>
+    /// Records that the leader has appended the commands of a local <c>FeedAsync</c> call. Such a call completes before its commands are
+    /// applied.
+    /// </summary>
     public void OnFed(CallTrace call, LogRange range, Term term)
     {
         Invariant.Holds(context.Loop.IsCurrent);
@@ -57,7 +60,9 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         EmitSpans();
     }
 
-    /// <summary>Expires unmatched batches and trace contexts. It runs in every step.</summary>
+    /// <summary>
+    /// Expires applied batches and trace contexts that could not be matched with each other in time. Runs in every loop iteration.
+    /// </summary>
     public void Advance()
     {
         Invariant.Holds(context.Loop.IsCurrent);

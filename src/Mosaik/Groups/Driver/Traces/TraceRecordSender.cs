@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Driver.Traces;
 
 /// <summary>
-/// Sends the trace context of this node's commands to other members. Delivery is best effort: it uses a separate protocol, after the
-/// commands have been sent.
+/// Sends the trace context of this node's commands to other members. The context is sent after the commands, over a separate protocol, and
+/// delivery is best effort.
 /// </summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class TraceRecordSender(LocalNode local, GroupsContext context) : IAsyncDisposable
@@ -22,7 +22,7 @@ internal sealed class TraceRecordSender(LocalNode local, GroupsContext context) 
     private bool _isLeaving;
 
     /// <summary>Queues a record for the other members of a group.</summary>
-    /// <returns>The number of members for which it was dropped because their queue is full.</returns>
+    /// <returns>The number of members for which the record was dropped because the member's queue was full.</returns>
     public int Send(GroupBonds members, in TraceRecord record)
     {
         var dropped = 0;
@@ -45,7 +45,7 @@ internal sealed class TraceRecordSender(LocalNode local, GroupsContext context) 
                 queue.Finish();
         }
 
-        // If a member does not receive the records in time, it reports the affected commands as separate traces.
+        // A member that does not receive the records in time reports the affected commands as separate traces.
         using var deadline = new Deadline(context.TimeProvider, FlushTimeout, "Sending trace context", null, null, cancellationToken);
         using var registration = deadline.Token.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), _stop); // the state is _stop
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);

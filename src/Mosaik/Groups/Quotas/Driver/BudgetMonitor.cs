@@ -11,8 +11,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Quotas.Driver;
 
 /// <summary>
-/// Measures the heap and the disk after the node's data has changed, and reports the use of the quotas to peers, metrics and the log. An
-/// idle node has no timer unless it is near a quota.
+/// Measures heap and disk usage whenever the node's data changes, and reports quota usage to peers, metrics and the log. An idle node does
+/// not poll unless it is close to a quota.
 /// </summary>
 internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 {
@@ -32,7 +32,10 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private NodeBudget Budget => context.Budget;
 
-    /// <summary>Returns the node's current report, or null if the node neither has a quota nor measures anything.</summary>
+    /// <summary>
+    /// Returns the node's current usage report, or null if monitoring is off because the node has neither a configured quota nor a resource
+    /// probe.
+    /// </summary>
     public static UsageReport? Read(NetworkGroups groups, int maxGroups) => groups.Context.Budget is { Changed: not null } budget
         ? budget.Report([.. groups.Drivers.Select(static group => group.Quota.Size).OrderByDescending(static size => (size.Memory, size.Key)).Take(maxGroups)])
         : null;
@@ -63,7 +66,10 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         }
     }
 
-    /// <summary>Returns whether to review again without a change, because room may appear for reasons outside the node.</summary>
+    /// <summary>
+    /// Measures and reports the usage. Returns true if the monitor must keep polling, because the node is short of space and space may be
+    /// freed without any change to the node's data.
+    /// </summary>
     private bool Review()
     {
         try
@@ -77,8 +83,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
             }
 
             foreach (var group in drivers.Where(static group => group.Quota.IsTooSmall))
-                group.Loop.Wake(); // it may fit now
-            var report = Read(groups, UsageReport.AnnouncedGroups)!; // Start has set the callback
+                group.Loop.Wake(); // the group's state may fit within the quota now
+            var report = Read(groups, UsageReport.AnnouncedGroups)!; // not null, because Start has set Budget.Changed
             Report("memory", report.Memory, report.MemoryFix);
             Report("disk", report.Disk, UsageReport.DiskFix);
             Announce(report);
@@ -86,7 +92,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         }
         catch (OutOfMemoryException)
         {
-            return true; // Logging would fail too. The next review reports what has filled the heap.
+            return true; // Logging would fail too. The next check reports the heap usage.
         }
     }
 
@@ -102,7 +108,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     {
         Budget.OnHeapMeasured(probe.HeapLimit, _heap.Update(probe.ReadHeap(), Budget.Accounted, isLoading));
 
-        // A node that refuses writes allocates little, so it would not notice that the application has released its memory.
+        // Force a garbage collection if the application's own allocations have reduced the quota. A node that rejects writes allocates
+        // little, so no collection would run to reveal that the application has released memory.
         if (Budget.Memory is not { Percent: >= CollectPercent } memory || memory.Limit == Budget.MemoryQuota || context.Now < _collectAt)
             return;
         _collectAt = context.Now + CollectInterval;
@@ -141,7 +148,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private void Announce(UsageReport report)
     {
-        // A configured quota may be so small that the first writes exceed it.
+        // Always announce an explicitly configured quota at least once, because it may be so small that the very first writes exceed it.
         if (!report.DiffersFrom(_announced) && (_announced is not null || !Budget.IsConfigured))
             return;
         try
@@ -152,7 +159,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         catch (MosaikException error)
         {
             if (error is EntryLimitException && context.LogLimiter.TryPass(nameof(QuotasLog.NotAnnounced), out _))
-                QuotasLog.NotAnnounced(context.Logger, error); // otherwise the node is stopping
+                QuotasLog.NotAnnounced(context.Logger, error); // any other error means that the node is stopping
         }
     }
 }

@@ -3,20 +3,25 @@ using Mosaik.Groups.Quotas.Protocol;
 
 namespace Mosaik.Groups.Quotas.Driver;
 
-// Admits writes before they are submitted, on the caller's thread. Apply never checks a quota, because replicas would diverge.
+// Admission control: checks the quotas on the caller's thread before a write is submitted. Quotas are never checked when a command is
+// applied, because replicas could then reach different results and diverge.
 internal sealed partial class GroupQuota
 {
-    // Other members write at the same time, so each may fill only a share of the room. Smaller shares would refuse ordinary bursts.
+    // Other members may write concurrently, so this node's in-flight writes may use only 1/n of the free capacity, where n is the number of
+    // members. n is capped at this value, because a smaller fraction would reject ordinary bursts.
     private const int MaxShares = 4;
 
     public void Release(long bytes) => Budget.AddInFlight(-bytes);
 
-    /// <summary>Submits a write if there is room for it, and holds that room until the write has ended.</summary>
-    /// <param name="bytes">An upper bound of the write's growth.</param>
-    /// <param name="state">The argument of the functions.</param>
+    /// <summary>Submits a write if it fits within the quotas, and reserves the capacity until the write completes.</summary>
+    /// <param name="bytes">An upper bound on the number of bytes that the write adds to the state.</param>
+    /// <param name="state">The argument to pass to both callbacks.</param>
     /// <param name="submit">Submits the write. It runs before this method returns, so writes keep their order.</param>
-    /// <param name="growthOf">Computes the exact growth if the upper bound does not fit, so that removals and overwrites pass.</param>
-    /// <exception cref="QuotaExceededException">There is no room.</exception>
+    /// <param name="growthOf">
+    /// Computes the exact number of bytes added. Called only if the upper bound does not fit, so that removals and overwrites are still
+    /// admitted.
+    /// </param>
+    /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<T> AdmitAsync<TState, T>(long bytes, TState state, Func<TState, ValueTask<T>> submit, Func<TState, long>? growthOf = null)
     {
@@ -31,13 +36,19 @@ internal sealed partial class GroupQuota
         }
     }
 
-    /// <summary>The first half of <see cref="AdmitAsync"/>, for a caller that awaits the write anyway. Returns the size to release.</summary>
-    /// <exception cref="QuotaExceededException">There is no room.</exception>
+    /// <summary>
+    /// Reserves capacity like <see cref="AdmitAsync"/>, for a caller that submits and awaits the write itself. Returns the number of bytes
+    /// to pass to <see cref="Release"/> afterwards.
+    /// </summary>
+    /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
     public long Reserve<TState>(long bytes, TState state, Func<TState, long>? growthOf) =>
         TryReserve(bytes) || (growthOf is not null && TryReserve(bytes = Math.Max(0, growthOf(state)))) ? bytes : throw Refuse(bytes);
 
-    /// <summary>Checks that the group can grow to a total size, before a bulk copy that must not stop halfway.</summary>
-    /// <exception cref="QuotaExceededException">There is no room.</exception>
+    /// <summary>
+    /// Verifies that the group's state can grow to <paramref name="stateBytes"/> in total. Used before a bulk copy that must not fail
+    /// halfway.
+    /// </summary>
+    /// <exception cref="QuotaExceededException">A state of that size would exceed a quota.</exception>
     public void RequireRoomFor(long stateBytes) => Release(Reserve(Math.Max(0, stateBytes - Size.Memory), this, growthOf: null));
 
     private bool TryReserve(long bytes)
@@ -54,7 +65,8 @@ internal sealed partial class GroupQuota
         var smallest = RoomOn(null, Budget.Memory, Budget.Disk, 0);
         foreach (var member in _members)
         {
-            // The member applies the same writes as this node, so it has grown by as much since its report.
+            // The member's report may be outdated. The member applies the same writes as this node, so assume that its state has since
+            // grown to the size of the local state.
             if (member is { MayVote: true, Report: { } report }
                 && RoomOn(member, report.Memory, report.Disk, Math.Max(0, (Volatile.Read(ref _state) - member.Size?.Memory) ?? 0)) is var other
                 && other.Room < smallest.Room)
@@ -78,7 +90,7 @@ internal sealed partial class GroupQuota
             $"A write of {Usage.TextOf(bytes)} to {context.GroupId:N} was refused, because {(bytes <= room ? "with the writes in flight it could" : "it would")} "
             + $"exceed the {resource} quota of {node} ({usage} in use). Reads and removals continue. {fix}");
         context.Metrics.Refused();
-        Budget.Changed?.Invoke(); // the measurements may be outdated
+        Budget.Changed?.Invoke(); // request a new measurement, because the last one may be outdated
         if (context.LogLimiter.TryPass(nameof(QuotasLog.Refused), out _))
             QuotasLog.Refused(context.Logger, error.Message);
         return error;

@@ -7,9 +7,14 @@ using Mosaik.Groups.Quotas.Protocol;
 
 namespace Mosaik.Groups.Quotas.Driver;
 
-/// <summary>Accounts for one group in the node's budget, and suspends a replica that is too small for it. The group's loop calls the methods.</summary>
+/// <summary>
+/// Records one group's memory and disk usage in the node's budget, and suspends the group on this node if the group's data does not fit
+/// within the node's quotas. The methods in this file run on the group's event loop.
+/// </summary>
 /// <param name="context">The group's context.</param>
-/// <param name="machine">Null for a state machine of the application, of which only the log counts.</param>
+/// <param name="machine">
+/// Reports the size of the state. Null for an application-defined state machine, in which case only the log is counted.
+/// </param>
 internal sealed partial class GroupQuota(GroupContext context, ILargeState? machine)
 {
     private long _state, _history, _stored, _incoming;
@@ -21,7 +26,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
     public GroupSize Size => new(GroupSize.KeyOf(context.GroupId), Volatile.Read(ref _state), Volatile.Read(ref _stored));
 
-    /// <summary>Whether the group is reading or fetching a state that is not accounted for yet.</summary>
+    /// <summary>Whether the group is loading or fetching state that is not included in the budget yet.</summary>
     public bool IsLoading => _isLoading;
 
     public bool IsTooSmall => _tooSmall is not null;
@@ -30,7 +35,9 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
     private bool IsStored => context.Options.IsStored != false;
 
-    /// <summary>Records the sizes at the end of a step, before its calls complete and release their reservations.</summary>
+    /// <summary>
+    /// Records the current sizes. Runs at the end of each loop iteration, before completed calls release their reserved capacity.
+    /// </summary>
     public void Update(RaftCore core, long logBytes, bool isCompacted, long diskBytes)
     {
         (_isOnline, _isLoading, _isLearner) = (core.Online, core.IsCatchingUp, context.RequiresQuorum && !core.IsVoter);
@@ -38,10 +45,12 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         if (state != _state)
             context.Metrics.State(state);
 
-        // Without a quorum, the retained log cannot be shortened, because merges need it.
+        // A group that uses no quorum cannot trim its retained log to free memory, because the log is needed to merge data after a
+        // partition.
         var history = (machine?.TombstoneBytes ?? 0) + (isCompacted && !context.RequiresQuorum ? logBytes : 0);
 
-        // The heap overstates the snapshot of small items, and the journal overstates that of overwritten items.
+        // Estimate the snapshot size as the smaller of two upper bounds. The heap size is too high when items are small, and the journal
+        // size is too high when items have been overwritten.
         Record(state, history, Math.Min(state, diskBytes));
     }
 
@@ -53,14 +62,16 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     }
 
     /// <summary>Returns the reason why this replica must not fetch the group's state, or null if the state fits.</summary>
-    /// <remarks>A voter that already has the state is never suspended, whatever its quota: the quorum may depend on it.</remarks>
+    /// <remarks>
+    /// A voter that already has the state is never suspended, even if it exceeds its quota, because the quorum may depend on that voter.
+    /// </remarks>
     public GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds)
     {
         Refresh(bonds);
         var size = _source?.Size ?? default;
         var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_state, size.Memory);
 
-        // Writers do not obey the quota of a learner, so a learner also stops when the group outgrows it.
+        // Writers ignore learners' quotas, so a learner must also suspend itself when the group's data grows beyond its quota.
         var cause = mustFetch || _isLearner ? FindShortage(size) : null;
         Budget.Incoming.Set(ref _incoming, mustFetch && cause is null ? size.Memory - _state : 0);
         return _tooSmall = cause is null ? null : _tooSmall ?? new(SuspensionKind.Rejoining, cause) { LacksState = true };
@@ -68,12 +79,12 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
 
     private string? FindShortage(GroupSize size)
     {
-        // Suspending a small group would free nothing worth having.
+        // Do not suspend a small group, because that would save very little memory.
         var memory = Budget.State.Bytes - _state + Budget.Incoming.Bytes - _incoming + size.Memory;
         if (size.Memory > Budget.MemoryQuota / 16 && !QuotaRules.Fits(memory, Budget.MemoryQuota))
             return Describe("memory", memory, Budget.MemoryQuota, "raise its memory limit or Mosaik:MemoryQuota");
 
-        // A replica with room for two snapshots can serve, and the disk quota then stops further growth.
+        // A replica can operate if its disk fits two snapshots. The disk quota then prevents further growth.
         var (disk, limit) = (2 * (Budget.Stored.Bytes - _stored + size.Stored), Budget.Disk.Limit);
         return IsStored && size.Stored > limit / 64 && disk > limit ? Describe("disk", disk, limit, "enlarge its volume or Mosaik:DiskQuota") : null;
 
@@ -90,7 +101,8 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         if (!isSame)
             _members = [.. bonds.ToArray().Select(bond => MemberUsage.Of(bond.Peer, context.GroupId) with { MayVote = MayVote(bond), Name = bond.Extension?.Profile.Name })];
 
-        // Only a bonded member is believed. A suspended replica has no bonds, so it follows that member in the catalog.
+        // Take the group's size only from a connected, and therefore authenticated, member. A suspended replica has no connections, so it
+        // keeps reading the same member's reports from the discovery catalog.
         if (_tooSmall is null)
             _source = isSame ? _source : _members.MaxBy(static member => member.Size?.Memory ?? 0);
         else if (_source is null || !context.Discovery.Driver.State.Signed.TryGetValue(_source.Entry.Id, out var entry))

@@ -2,7 +2,7 @@ using Mosaik.Groups.Quotas.Protocol;
 
 namespace Mosaik.Groups.Quotas.Driver;
 
-/// <summary>Measures the heap and the volume. A node in virtual time has no probe, so that it stays deterministic.</summary>
+/// <summary>Measures heap and disk usage. A simulated node has no probe, so that the simulation stays deterministic.</summary>
 internal interface IResourceProbe
 {
     long HeapLimit { get; }

@@ -5,13 +5,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Quotas.Driver;
 
-/// <summary>What another member's peer entry says about its quotas.</summary>
+/// <summary>Another member's quota usage, as published in that member's peer entry.</summary>
 /// <param name="Entry">The peer entry.</param>
-/// <param name="Report">Null if the member is far below its quotas, or runs a release without them.</param>
+/// <param name="Report">The usage report. Null if the member is far below its quotas or runs a release without quota support.</param>
 /// <param name="Size">The size of this group on the member when it made the report, if it is known.</param>
 internal sealed record MemberUsage(SignedPeerEntry Entry, UsageReport? Report, GroupSize? Size)
 {
-    /// <summary>Whether the member is a voter or a standby, so that writers obey its quotas.</summary>
+    /// <summary>Whether the member is a voter or a standby voter. Writes are checked only against the quotas of such members.</summary>
     public bool MayVote { get; init; }
 
     public string? Name { get; init; }

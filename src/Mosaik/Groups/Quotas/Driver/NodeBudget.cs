@@ -2,13 +2,16 @@ using Mosaik.Groups.Quotas.Protocol;
 
 namespace Mosaik.Groups.Quotas.Driver;
 
-/// <summary>The memory and the disk space that all groups and caches of a node share. Every member is thread-safe and takes constant time.</summary>
+/// <summary>
+/// The memory and disk budget that all groups and caches of a node share. All methods and properties are thread-safe and run in constant
+/// time.
+/// </summary>
 internal sealed class NodeBudget
 {
     private readonly QuotaSetting _diskSetting;
     private long _inFlight, _memoryLimit, _otherHeap, _diskLimit, _files;
 
-    /// <summary>A null setting stands for the default.</summary>
+    /// <summary>Creates the budget. A null quota setting selects the default quota.</summary>
     public NodeBudget(QuotaSetting? memory, QuotaSetting? disk, IResourceProbe? probe)
     {
         (Probe, _diskSetting, IsConfigured) = (probe, disk ?? new(null, 100), memory is { IsOff: false } || disk is { IsOff: false });
@@ -26,30 +29,35 @@ internal sealed class NodeBudget
 
     public bool MeasuresDisk => !_diskSetting.IsOff;
 
-    /// <summary>The memory quota before other allocations reduce it.</summary>
+    /// <summary>The nominal memory quota. The effective limit is lower when the application's own allocations use much of the heap.</summary>
     public long MemoryQuota { get; }
 
-    /// <summary>Requests a review; null if the node neither has a quota nor measures anything.</summary>
+    /// <summary>
+    /// A callback that asks the <see cref="BudgetMonitor"/> to check the usage again. Null if the node has neither a configured quota nor a
+    /// probe.
+    /// </summary>
     public Action? Changed { get; set; }
 
-    /// <summary>Sets the limit of the collections' decoded values, and returns their size.</summary>
+    /// <summary>
+    /// A callback that sets the size limit for the deserialized values that collections cache, and returns their current size.
+    /// </summary>
     public Func<long, long>? LimitDecoded { get; set; }
 
-    /// <summary>The states of the groups, and the logs that are never compacted.</summary>
+    /// <summary>The size of the groups' state, plus the size of logs that are never compacted.</summary>
     public Tally State { get; }
 
-    /// <summary>The tombstones of change feeds, and the logs that merges need.</summary>
+    /// <summary>The size of change feed tombstones, plus the size of logs retained for merging after a partition.</summary>
     public Tally History { get; }
 
-    /// <summary>Decoded values, and the logs that are retained for lagging members.</summary>
+    /// <summary>The size of data that can be discarded safely: cached deserialized values, and logs retained for lagging members.</summary>
     public Tally Recomputable { get; }
 
     public Tally Caches { get; }
 
-    /// <summary>The sizes of the snapshots that the groups would write now.</summary>
+    /// <summary>The total size of the snapshots that the groups would write now.</summary>
     public Tally Stored { get; }
 
-    /// <summary>The state that the groups have yet to fetch.</summary>
+    /// <summary>The size of the state that the groups still have to fetch from other members.</summary>
     public Tally Incoming { get; }
 
     public Usage Memory => new(Retained + Math.Min(Droppable, QuotaRules.MinSpare(MemoryLimit)), MemoryLimit);
@@ -59,10 +67,10 @@ internal sealed class NodeBudget
     /// <summary>All bytes on the heap that the quota covers.</summary>
     public long Accounted => Retained + Droppable;
 
-    /// <summary>The largest size of one work queue, so that a backlog leaves room for the other data.</summary>
+    /// <summary>The maximum size of one work queue. The limit prevents a backlog from using the entire quota.</summary>
     public long MaxQueueBytes => MemoryQuota < Usage.Unlimited ? MemoryQuota / 4 * 3 : long.MaxValue;
 
-    /// <summary>The memory that the data leaves for caches, retained logs and decoded values.</summary>
+    /// <summary>The part of the memory quota that remains for caches, retained logs and deserialized values.</summary>
     public long Spare => Math.Max(MemoryLimit - Retained - Incoming.Bytes, QuotaRules.MinSpare(MemoryLimit));
 
     private long MemoryLimit => Volatile.Read(ref _memoryLimit);
@@ -71,11 +79,14 @@ internal sealed class NodeBudget
 
     private long Droppable => Recomputable.Bytes + Caches.Bytes;
 
-    /// <summary>The size to which a cache of the given size may grow, or must shrink.</summary>
+    /// <summary>
+    /// Returns the size limit for a cache that currently uses <paramref name="bytes"/>. The cache must shrink if the limit is lower than
+    /// that.
+    /// </summary>
     public long CacheLimit(long bytes) =>
         QuotaRules.ShareOf(Math.Max(Spare / 4, Spare - Recomputable.Bytes), Caches.Bytes - bytes, Caches.Owners + (bytes == 0 ? 1 : 0));
 
-    /// <summary>Adds to the bytes of this node's writes that are not applied yet, and returns the previous sum.</summary>
+    /// <summary>Adds to the total size of this node's in-flight writes, and returns the previous total.</summary>
     public long AddInFlight(long bytes) => Interlocked.Add(ref _inFlight, bytes) - bytes;
 
     public UsageReport Report(IReadOnlyList<GroupSize> groups) => new(Memory, Disk, Volatile.Read(ref _otherHeap), groups);

@@ -1,16 +1,19 @@
 namespace Mosaik.Groups.Quotas.Driver;
 
-/// <summary>The sum of one kind of bytes over all their owners on a node. Thread-safe.</summary>
+/// <summary>A node-wide byte total to which several owners, such as groups or caches, contribute. Thread-safe.</summary>
 internal sealed class Tally(Action onChanged)
 {
     private long _bytes, _owners;
 
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>The number of owners with at least one byte.</summary>
+    /// <summary>The number of owners whose contribution is not zero.</summary>
     public long Owners => Volatile.Read(ref _owners);
 
-    /// <summary>Changes one owner's part of the sum. Only that owner writes <paramref name="part"/>.</summary>
+    /// <summary>
+    /// Sets one owner's contribution to <paramref name="bytes"/>. <paramref name="part"/> is the owner's field that stores its current
+    /// contribution; only that owner may write to the field.
+    /// </summary>
     public void Set(ref long part, long bytes)
     {
         if (part == bytes)

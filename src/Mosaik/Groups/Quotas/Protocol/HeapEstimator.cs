@@ -1,17 +1,22 @@
 namespace Mosaik.Groups.Quotas.Protocol;
 
-/// <summary>Estimates the live heap that the quota does not cover, from the results of full garbage collections.</summary>
+/// <summary>
+/// Estimates the size of the live heap objects that the quota does not track, such as the application's own objects. The estimate is based
+/// on full garbage collections.
+/// </summary>
 internal sealed class HeapEstimator
 {
     private long _collection, _accounted, _other;
 
-    /// <summary>Returns the estimate. It errs on the low side, because an estimate that is too high refuses writes.</summary>
+    /// <summary>
+    /// Returns the updated estimate in bytes. It errs on the low side, because an overestimate would cause writes to be rejected.
+    /// </summary>
     /// <param name="heap">The garbage collector's measurements.</param>
-    /// <param name="accounted">The bytes that the quota covers now.</param>
-    /// <param name="isLoading">Whether a state is being loaded, whose bytes are on the heap before they are accounted for.</param>
+    /// <param name="accounted">The number of bytes that the quota currently tracks.</param>
+    /// <param name="isLoading">Whether a group is loading its state. That state is already on the heap but is not tracked yet.</param>
     public long Update(HeapSample heap, long accounted, bool isLoading)
     {
-        // The collection ran at some time since the previous sample.
+        // The collection ran at an unknown time since the previous sample, so subtract the larger of the two tracked sizes.
         if (heap.Collection != _collection && !isLoading)
             _other = heap.Live - Math.Max(accounted, _accounted);
         (_collection, _accounted) = (heap.Collection, accounted);
@@ -20,7 +25,7 @@ internal sealed class HeapEstimator
 }
 
 /// <summary>The garbage collector's measurements.</summary>
-/// <param name="Collection">The number of the last full collection.</param>
-/// <param name="Live">The bytes that survived it.</param>
+/// <param name="Collection">The index of the last full garbage collection.</param>
+/// <param name="Live">The number of bytes that survived that collection.</param>
 /// <param name="Allocated">The bytes on the heap now, including garbage.</param>
 internal sealed record HeapSample(long Collection, long Live, long Allocated);

@@ -1,42 +1,65 @@
 namespace Mosaik.Groups.Quotas.Protocol;
 
-/// <summary>How a node divides its memory and its disk (docs/protocol/groups.md#quotas).</summary>
+/// <summary>The formulas for a node's memory and disk quotas (docs/protocol/groups.md#quotas).</summary>
 internal static class QuotaRules
 {
-    /// <summary>The rest of the heap is for the application, the garbage collector, and the buffers of replication and recovery.</summary>
+    /// <summary>
+    /// The default memory quota, as a percentage of the heap limit. The rest is left for the application, the garbage collector, and
+    /// replication and recovery buffers.
+    /// </summary>
     public const int DefaultMemoryPercent = 70;
 
-    /// <summary>Above this share of live objects, allocations begin to fail.</summary>
+    /// <summary>Allocations start to fail when live objects exceed this percentage of the heap limit.</summary>
     public const int MaxHeapPercent = 85;
 
-    /// <summary>A journal keeps two snapshots and two logs of the same size while it writes the next snapshot.</summary>
+    /// <summary>
+    /// The peak disk usage as a multiple of the snapshot size. While a journal writes a new snapshot, it still keeps two older snapshots
+    /// and two logs, each about as large as a snapshot.
+    /// </summary>
     public const int DiskCopies = 5;
 
     private const long DiskReserve = 64 << 20;
 
-    /// <summary>Other allocations cannot take the last eighth of the quota, so an application with little data is never refused.</summary>
+    /// <summary>
+    /// Returns the effective memory limit: the quota, reduced if the application's own allocations leave too little heap. The limit is at
+    /// least one eighth of the quota, so that writes are never rejected for an application that stores little data.
+    /// </summary>
     public static long MemoryLimit(long quota, long heapLimit, long otherHeap) =>
         Math.Clamp((heapLimit / 100 * MaxHeapPercent) - otherHeap, quota / 8, quota);
 
     /// <summary>
-    /// The bytes that the node cannot drop. History counts only up to a share, because removals do not free it, and a collection
-    /// that was emptied must accept writes again.
+    /// Returns the number of bytes that the node cannot discard. History (tombstones and logs kept for merging) is counted only up to one
+    /// eighth of the limit. Removing items does not free history, so without this cap an emptied collection might still reject writes.
     /// </summary>
     public static long Retained(long limit, long state, long history) => state + Math.Min(history, limit / 8);
 
-    /// <summary>Caches, retained logs and decoded values yield to data, but keep this much.</summary>
+    /// <summary>
+    /// Returns the minimum memory reserved for caches, retained logs and deserialized values, which otherwise shrink as the replicated data
+    /// grows.
+    /// </summary>
     public static long MinSpare(long limit) => limit / 16;
 
-    /// <summary>The limit of one of several consumers of a pool: an equal share, or whatever the others leave unused.</summary>
+    /// <summary>
+    /// Returns one consumer's limit in a shared pool: the larger of an equal share and the amount that the other consumers leave unused.
+    /// </summary>
     public static long ShareOf(long pool, long usedByOthers, long consumers) => Math.Max(pool / Math.Max(1, consumers), pool - usedByOthers);
 
-    /// <summary>The peak size of the data directory. Its files may still hold data that was removed. The reserve is for the log of removals.</summary>
+    /// <summary>
+    /// Estimates the peak size of the data directory. The current file size is considered too, because the files may still contain removed
+    /// data. A reserve is added so that removals can still be written to the log when the quota is reached.
+    /// </summary>
     public static Usage Disk(long limit, long stored, long files) =>
         new(Math.Max(DiskCopies * stored, files + stored) + Math.Min(DiskReserve, limit / 8), limit);
 
-    /// <summary>A replica with the same quota as the others must be able to join them when they have slightly exceeded it.</summary>
+    /// <summary>
+    /// Returns whether data fits within a quota, with a tolerance of one eighth. The tolerance lets a new replica join members that have
+    /// the same quota and have slightly exceeded it.
+    /// </summary>
     public static bool Fits(long needed, long quota) => needed <= quota + (quota / 8);
 
-    /// <summary>Whether a replica lacks more of a group's state than the steps of <see cref="UsageReport.DiffersFrom"/> can explain.</summary>
+    /// <summary>
+    /// Returns whether the local state is much smaller than the state size that another member announced. Small differences are ignored,
+    /// because members announce only significant size changes (<see cref="UsageReport.DiffersFrom"/>).
+    /// </summary>
     public static bool IsFarBehind(long own, long announced) => announced - own > announced / 8;
 }

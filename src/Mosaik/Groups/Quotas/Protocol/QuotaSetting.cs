@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Mosaik.Groups.Quotas.Protocol;
 
-/// <summary>A configured quota: a size, a percentage of the capacity, or neither if it is turned off.</summary>
+/// <summary>A configured quota: either a size or a percentage of the capacity. Both values are null if the quota is disabled.</summary>
 internal sealed record QuotaSetting(long? Bytes, int? Percent)
 {
     public const string Requirement = "must be a percentage such as 50%, an integer with the unit MiB or GiB such as 512MiB, or off";
@@ -27,7 +27,7 @@ internal sealed record QuotaSetting(long? Bytes, int? Percent)
         };
     }
 
-    /// <summary>Returns the quota in bytes. A null capacity is unknown, as in virtual time.</summary>
+    /// <summary>Returns the quota in bytes. <paramref name="capacity"/> is null if the capacity is unknown, as it is in a simulation.</summary>
     public long Of(long? capacity, int maxPercent) => IsOff ? Usage.Unlimited
         : Math.Min(Bytes ?? Usage.Unlimited, (capacity / 100 * Math.Min(Percent ?? maxPercent, maxPercent)) ?? Usage.Unlimited);
 }

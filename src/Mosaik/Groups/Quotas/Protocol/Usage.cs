@@ -3,11 +3,13 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Quotas.Protocol;
 
-/// <summary>The bytes that count against a quota, and the quota.</summary>
+/// <summary>The used bytes and the limit of a quota.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Usage(long Used, long Limit)
 {
-    /// <summary>The limit of a node without a quota. Sums and small multiples of it do not overflow.</summary>
+    /// <summary>
+    /// The limit that represents "no quota". It is small enough that adding limits or multiplying by a small factor does not overflow.
+    /// </summary>
     public const long Unlimited = 1L << 54;
 
     public const int WarningPercent = 80;
@@ -25,7 +27,10 @@ internal readonly record struct Usage(long Used, long Limit)
         _ => string.Create(CultureInfo.InvariantCulture, $"{bytes / (double)(1 << 30):0.##} GiB"),
     };
 
-    /// <summary>Whether peers need this value. The steps become smaller as the room does, so a node far below its quota is quiet.</summary>
+    /// <summary>
+    /// Returns whether the usage has changed enough to be announced to peers again. The threshold shrinks with the remaining capacity, so a
+    /// node far below its quota rarely sends updates.
+    /// </summary>
     public bool DiffersFrom(Usage announced) => Math.Abs(Room - announced.Room) > Math.Max(Math.Min(Room, announced.Room) / 4, Limit / 256);
 
     public override string ToString() => $"{TextOf(Used)} of {TextOf(Limit)}";

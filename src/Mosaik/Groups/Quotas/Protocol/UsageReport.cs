@@ -5,10 +5,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Quotas.Protocol;
 
-/// <summary>A node's use of its quotas, as its peer entry and its status report carry it (docs/protocol/groups.md#quotas).</summary>
-/// <param name="Memory">The memory quota, after any reduction because of <paramref name="OtherHeap"/>.</param>
-/// <param name="Disk">The disk quota, and the space that the data needs at the peak of a compaction.</param>
-/// <param name="OtherHeap">The live heap that the quota does not cover, if it has reduced the quota; otherwise 0.</param>
+/// <summary>A node's quota usage, as published in its peer entry and status report (docs/protocol/groups.md#quotas).</summary>
+/// <param name="Memory">The memory usage and limit. The limit already reflects any reduction due to <paramref name="OtherHeap"/>.</param>
+/// <param name="Disk">The disk usage and limit. The usage is the peak space needed during a log compaction.</param>
+/// <param name="OtherHeap">
+/// The size of live heap objects that the quota does not track, if those objects have reduced the memory limit; otherwise 0.
+/// </param>
 /// <param name="Groups">The largest groups, in descending order of size.</param>
 internal sealed record UsageReport(Usage Memory, Usage Disk, long OtherHeap, IReadOnlyList<GroupSize> Groups)
 {
@@ -58,7 +60,10 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long OtherHeap, IRe
         return writer.Written.ToArray();
     }
 
-    /// <summary>Returns the size of a group, or null if the list may have omitted it.</summary>
+    /// <summary>
+    /// Returns the size of a group. For a group that is not listed, returns null if the list may be truncated, or a zero size if the list
+    /// is complete.
+    /// </summary>
     public GroupSize? Find(ulong key)
     {
         foreach (var group in Groups)
@@ -70,7 +75,10 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long OtherHeap, IRe
         return Groups.Count < AnnouncedGroups ? new GroupSize(key, 0, 0) : null;
     }
 
-    /// <summary>Whether this report must replace the announced one. A node that has announced none is compared with an empty node.</summary>
+    /// <summary>
+    /// Returns whether this report differs enough from the last announced report to be announced. If no report has been announced yet, this
+    /// report is compared with zero usage.
+    /// </summary>
     public bool DiffersFrom(UsageReport? announced)
     {
         announced ??= new(Memory with { Used = 0 }, Disk with { Used = 0 }, 0, []);
@@ -91,8 +99,8 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long OtherHeap, IRe
 
 /// <summary>The size of one group's state on a node.</summary>
 /// <param name="Key">The first eight bytes of the group's id.</param>
-/// <param name="Memory">Its bytes on the heap.</param>
-/// <param name="Stored">An upper bound of the size of its snapshot, or 0 if it is not persisted.</param>
+/// <param name="Memory">The size of the state on the heap, in bytes.</param>
+/// <param name="Stored">An upper bound on the snapshot size, or 0 if the group is not persisted.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct GroupSize(ulong Key, long Memory, long Stored)
 {

@@ -7,8 +7,9 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Services.Driver.Sessions;
 
 /// <summary>
-/// The loop of a data type's client session (docs/protocol/groups.md#client-sessions). It keeps one batch in flight and never waits for it,
-/// so that timeouts and lost leases are noticed in time. It ends when the group stops.
+/// Runs the client session through which this process sends batches of commands to a replicated data type
+/// (docs/protocol/groups.md#client-sessions). At most one batch is in flight. The loop keeps running while it waits for the reply, so that
+/// timeouts and lost leases are detected promptly. The loop exits when the group stops.
 /// </summary>
 internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 {
@@ -16,32 +17,41 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 
     public GroupsContext Context => context;
 
-    /// <summary>The group without replies, whose calls also succeed if this node receives their result in a snapshot.</summary>
+    /// <summary>
+    /// The Raft group. This handle type does not return state machine replies, so a call succeeds even if this node receives the command's
+    /// effect in a snapshot instead of applying the command.
+    /// </summary>
     public Group<TCommand, Unit, TResult> Group { get; private set; } = null!; // set by Start
 
-    /// <summary>Completes after the group has stopped and all callers are answered.</summary>
+    /// <summary>Completes after the group has stopped and all pending requests have been completed.</summary>
     public Task Completion { get; private set; } = Task.CompletedTask;
 
     public bool IsClosed => _isClosed;
 
-    /// <summary>The error that has closed the session, or null if it is open or the node has left the group.</summary>
+    /// <summary>The error that closed the session. Null if the session is open or the node left the group normally.</summary>
     protected Exception? Failure { get; private set; }
 
-    /// <summary>Guards the state of the session. The application's code must not run under it.</summary>
+    /// <summary>Guards the session's state. Application code must not run while this lock is held.</summary>
     protected Lock Gate { get; } = new();
 
     protected Signal Signal { get; } = new(context.Scheduler, context.TimeProvider);
 
     protected bool IsSending { get; private set; }
 
-    /// <summary>Retries a batch until it is applied, each time with the content that <see cref="Rebuild"/> returns.</summary>
+    /// <summary>Call options that retry a batch until it is applied. Each retry sends the commands that <see cref="Rebuild"/> returns.</summary>
     protected CallOptions UntilApplied =>
         field ??= new() { Retry = RetryPolicy.Idempotent, Timeout = Timeout.InfiniteTimeSpan, Rebuild = () => Group.Encode(Rebuild()) };
 
-    /// <summary>When requests, a lease renewal or an expiration are due. It is read under <see cref="Gate"/>.</summary>
+    /// <summary>
+    /// The time at which the next batch must be sent, for pending requests, a lease renewal or a lease expiration. Read under
+    /// <see cref="Gate"/>.
+    /// </summary>
     protected abstract TimeSpan NextBatchAt { get; }
 
-    /// <summary>Requests that wait here for a leader are known not to have been submitted. A diverged group rejects them immediately.</summary>
+    /// <summary>
+    /// Whether a batch may be sent. While the group is offline, requests stay in the session, so that a timeout can report them as
+    /// definitely not submitted. If the group has diverged, requests are sent anyway so that they fail immediately.
+    /// </summary>
     protected virtual bool CanSend => Group.IsOnline || Group.State == GroupState.Diverged;
 
     public void Start(Group<TCommand, Unit, TResult> group)
@@ -52,16 +62,18 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 
     public virtual void Wake() => Signal.Set();
 
-    /// <summary>Handles timeouts and notifies callers. Returns when it must run again at the latest.</summary>
+    /// <summary>Handles timeouts and notifies callers. Returns the deadline for the next call to this method.</summary>
     protected virtual TimeSpan Advance() => TimeSpan.MaxValue;
 
     /// <summary>Takes the next batch, executes it and handles its reply. An exception closes the session.</summary>
     protected abstract ValueTask SendAsync();
 
-    /// <summary>Returns the batch in flight with a no-op for each request whose caller no longer waits. It runs on the group's loop.</summary>
+    /// <summary>
+    /// Rebuilds the in-flight batch for a retry, replacing each timed-out or canceled request with a no-op. Runs on the group's event loop.
+    /// </summary>
     protected abstract TCommand[] Rebuild();
 
-    /// <summary>Fails all open requests. It runs under <see cref="Gate"/>.</summary>
+    /// <summary>Fails all pending requests. Runs under <see cref="Gate"/>.</summary>
     protected abstract void OnClosed();
 
     protected GroupOfflineException<Unit> Offline(OfflineOutcome outcome, OfflineReason? reason = null) => new(
@@ -113,7 +125,8 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
         {
             while (true)
             {
-                // The wait starts first. Otherwise it could miss a short outage that the loop has seen, and the loop would never send again.
+                // Subscribe to status changes before waking the loop. Otherwise the loop could observe a brief outage that this watcher
+                // misses. Nothing would then wake the loop when the group is back online, and the session would never send again.
                 var seen = Group.When.Status.Current;
                 var changed = GroupCondition.On(Group.When.Status, now => (now.IsOnline, now.IsLeader, now.Core.Term) != (seen.IsOnline, seen.IsLeader, seen.Core.Term))
                     .WaitAsync().AsTask();

@@ -4,18 +4,19 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Services.Protocol.Sessions;
 
 /// <summary>Orders, batches and times out the requests of one process (docs/protocol/groups.md#client-sessions).</summary>
-/// <param name="fail">Fails a request that has timed out or was canceled. It must ignore a request that is already answered.</param>
+/// <param name="fail">Fails a request that has timed out or was canceled. The callback must ignore a request that already has a result.</param>
 internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fail)
     where TRequest : SessionRequest
 {
-    // A request that was sent just before its deadline gets time for the reply, or its outcome would often be unknown.
+    // Extra time for the reply to a request that is already in flight. Without it, a request sent just before its deadline would often fail
+    // with an unknown outcome.
     private readonly TimeSpan _replyGrace = TimeSpan.FromSeconds(1);
     private readonly Queue<TRequest> _waiting = [];
     private readonly Stack<TRequest> _returned = [];
     private readonly List<TRequest> _batch = [];
     private TimeSpan _timeoutsStartAt;
 
-    /// <summary>The oldest request that is not in the batch.</summary>
+    /// <summary>The oldest waiting request that is not part of the current batch.</summary>
     public TRequest? Next => _returned.TryPeek(out var next) || _waiting.TryPeek(out next) ? next : null;
 
     public int WaitingCount => _returned.Count + _waiting.Count;
@@ -24,10 +25,10 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
 
     public void Add(TRequest request) => _waiting.Enqueue(request);
 
-    /// <summary>Makes all timeouts start no earlier than a time.</summary>
+    /// <summary>Extends the deadlines so that no timeout is measured from earlier than <paramref name="start"/>.</summary>
     public void Postpone(TimeSpan start) => _timeoutsStartAt = Max(_timeoutsStartAt, start);
 
-    /// <summary>Moves <see cref="Next"/> into the batch, unless it was canceled.</summary>
+    /// <summary>Moves <see cref="Next"/> into the batch, or fails that request if it was canceled.</summary>
     public void TakeNext()
     {
         var request = Dequeue();
@@ -38,8 +39,8 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
     }
 
     /// <summary>
-    /// Returns the content of an attempt. A request whose caller no longer waits becomes a no-op, so that the other requests have the same
-    /// positions in the reply whichever attempt is applied.
+    /// Builds the items to send for the current batch. A timed-out or canceled request is replaced with a no-op rather than removed. Every
+    /// request thus keeps its position in the reply, regardless of which retry is applied.
     /// </summary>
     public TItem[] Build<TItem>(Func<TRequest, TItem> select, TItem noOp)
     {
@@ -49,13 +50,16 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
         return items;
     }
 
-    /// <summary>Ends the batch. The requests that <paramref name="answer"/> leaves unanswered return to the front of the queue.</summary>
+    /// <summary>
+    /// Completes the batch by calling <paramref name="answer"/> for each request. Requests that still have no result afterwards return to
+    /// the front of the queue.
+    /// </summary>
     public void Complete(Action<TRequest, int> answer)
     {
         for (var i = 0; i < _batch.Count; i++)
         {
             if (_batch[i].IsCanceled)
-                fail(_batch[i], OfflineOutcome.Unknown); // its reply may be that of a no-op
+                fail(_batch[i], OfflineOutcome.Unknown); // either the request or its no-op replacement was applied
             else
                 answer(_batch[i], i);
         }
@@ -91,7 +95,7 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
     private TRequest Dequeue() => _returned.TryPop(out var request) ? request : _waiting.Dequeue();
 }
 
-/// <summary>A call that waits in a <see cref="SessionCore{TRequest}"/>.</summary>
+/// <summary>A request that is queued in a <see cref="SessionCore{TRequest}"/>.</summary>
 internal abstract class SessionRequest
 {
     public TimeSpan StartedAt { get; set; }

@@ -1,9 +1,11 @@
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
-/// <summary>Sends heartbeats on a bond, and closes the bond when the peer stops responding. Thread-safe.</summary>
+/// <summary>
+/// Sends heartbeats on a bond (the connection to another member), and closes the bond when the peer stops responding. Thread-safe.
+/// </summary>
 internal interface IBondHeartbeat
 {
-    /// <summary>The shared heartbeat of the bond's connection, or null if the bond sends its own pings.</summary>
+    /// <summary>The heartbeat that all bonds on the same underlying connection share, or null if this bond sends its own pings.</summary>
     Pulse? Pulse { get; }
 
     bool HasMissedHeartbeat { get; }

@@ -7,8 +7,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// Pings an idle bond, and closes it when the peer stops responding. It has a dedicated timer, so that neither a blocked write nor a busy
-/// state machine delays it.
+/// Pings an idle bond (the connection to another member), and closes the bond when the peer stops responding. A dedicated timer ensures
+/// that neither a blocked write nor a busy state machine delays the heartbeat.
 /// </summary>
 internal sealed class PingingHeartbeat : IBondHeartbeat
 {

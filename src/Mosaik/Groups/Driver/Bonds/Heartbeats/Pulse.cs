@@ -4,7 +4,8 @@ using Mosaik.Networking.Driver.Sharing;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// A pulse is the heartbeat shared by all bonds on a connection that have the same interval (docs/protocol/groups.md#pulses). Thread-safe.
+/// A pulse is a heartbeat that several groups share. Each group has its own bond (logical connection) to a peer, and all bonds that use the
+/// same underlying connection and heartbeat interval share one pulse (docs/protocol/groups.md#pulses). Thread-safe.
 /// </summary>
 internal sealed class Pulse(GroupsContext node, SharedConnection connection, ConsensusOptions timing)
 {
@@ -42,7 +43,7 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
         }
     }
 
-    /// <summary>Handles a Pong from any of the bonds, and ignores it unless it is a pulse.</summary>
+    /// <summary>Handles a Pong message from any of the bonds. Pulses are encoded as Pong messages; ordinary Pongs are ignored here.</summary>
     public void OnPong(ReadOnlySpan<byte> message)
     {
         var now = node.Now.Ticks;
@@ -71,7 +72,10 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
         longestIdle?.Bond.SendPulse(isReceiving ? BondMessage.PulseFrame : BondMessage.PulseWithoutAckFrame);
     }
 
-    /// <summary>Wakes the groups of all bonds, so that those whose leader has crashed elect another.</summary>
+    /// <summary>
+    /// Wakes every group on this connection when the peer's port is found closed, which indicates a crash. Groups that the peer was leading
+    /// can then elect a new leader.
+    /// </summary>
     public void OnPortClosed(object? sender, EventArgs e)
     {
         foreach (var bond in ListBonds())

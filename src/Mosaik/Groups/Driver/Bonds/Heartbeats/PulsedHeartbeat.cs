@@ -5,8 +5,8 @@ using Mosaik.Networking.Driver.Sharing;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// The heartbeat of a bond that relies on its connection's shared heartbeat (<see cref="Heartbeats.Pulse"/>). It has no timer and sends no
-/// pings.
+/// Failure detection for a bond (a group's connection to another member) that uses the heartbeat shared by all groups on the same
+/// underlying connection (<see cref="Heartbeats.Pulse"/>). This class has no timer and sends no pings.
 /// </summary>
 internal sealed class PulsedHeartbeat : IBondHeartbeat
 {
@@ -53,15 +53,15 @@ internal sealed class PulsedHeartbeat : IBondHeartbeat
     {
         IdleIntervals = Interlocked.Exchange(ref _wasUsed, false) ? 0 : IdleIntervals + 1;
 
-        // A bond that has paused reading occupies part of the connection's flow control window. It must time out before it stalls the other
-        // bonds.
+        // A bond that has paused reading consumes part of the shared connection's flow control window. Use the bond's own last read time,
+        // so that the bond times out before it stalls the other bonds.
         var isLost = _core.CheckTimeout(now, Bond.IsReadPaused ? _context.Node.TimeOf(Bond.LastReadAt) : heardAt);
         Volatile.Write(ref _hasMissedHeartbeat, _core.Missed > 0);
         var timing = _context.Options.Consensus;
         if (isLost)
             Bond.Close(CloseCode.Timeout);
         else if (_pulse.AcknowledgedAt + timing.ElectionTimeout <= now)
-            WakeGroup(); // quiescence may end before the next tick
+            WakeGroup(); // an idle (quiescent) group may have to resume its Raft timers before the next tick
     }
 
     public void WakeGroup() => _context.Loop.Wake();

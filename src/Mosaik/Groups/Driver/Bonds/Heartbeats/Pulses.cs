@@ -4,12 +4,13 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// Sends the shared heartbeats (pulses) of all connections from one timer. The node therefore wakes once per interval, and if it fails, all
-/// its followers have last heard from it at the same time, as with Raft heartbeats. Thread-safe.
+/// Sends the shared heartbeats (pulses) of all connections from a single timer, so that the node wakes only once per interval. All
+/// followers also receive their heartbeats at the same time, as in standard Raft, and so detect a failure of this node together.
+/// Thread-safe.
 /// </summary>
 internal sealed class Pulses(GroupsContext node)
 {
-    /// <summary>Timers use a coarser clock, and may fire this much too early.</summary>
+    /// <summary>How early a timer may fire, because timers use a lower-resolution clock than timestamps.</summary>
     private static readonly TimeSpan Tolerance = TimeSpan.FromMilliseconds(16);
 
     private readonly Lock _lock = new();
