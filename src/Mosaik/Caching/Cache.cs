@@ -41,7 +41,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     private int _disposed;
 
     internal Cache(NetworkCollections collections, CacheDriver driver, TimeSpan lifetime) =>
-        (_collections, _driver, _lifetime, _values) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Values); // the type was checked on opening
+        (_collections, _driver, _lifetime, _values) = (collections, driver, lifetime, (ValueCodec<TValue>)driver.Values); // type checked on opening
 
     /// <summary>Gets the name of the cache.</summary>
     public string Name => _driver.Name;
@@ -56,9 +56,9 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     public IReadOnlyList<PeerId> Members => _driver.Members;
 
     /// <summary>
-    /// Gets whether this node has connected to the other nodes and copied their entries, or has tried for a minute. The
-    /// cache is usable before it is warm. In a rolling update, however, entries survive only if each new node is warm
-    /// before the next old node stops.
+    /// Gets whether this node has connected to the other nodes and copied their entries. It also becomes true if the copy is still
+    /// incomplete after a minute. The cache is usable before it is warm. In a rolling update, however, entries survive only if each new
+    /// node is warm before the next old node stops.
     /// </summary>
     public bool IsWarm => _driver.Warm.IsCompletedSuccessfully;
 
@@ -103,9 +103,9 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// value factory while the others wait, which prevents a cache stampede.
     /// </summary>
     /// <remarks>
-    /// If the key is written or removed while the factory is running, the computed value is returned to the waiting
-    /// callers but not cached. If the factory throws, the callers on its node receive the exception. Another node then
-    /// runs its factory, as it does when the computing node crashes.
+    /// If the key is written or removed while the factory is running, the computed value is returned to the waiting callers but not cached.
+    /// If the factory throws, the callers on the same node receive the exception. If the factory throws or its node crashes, another
+    /// waiting node runs its own factory.
     /// </remarks>
     /// <param name="key">The key.</param>
     /// <param name="make">
@@ -159,8 +159,8 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// </summary>
     /// <remarks>
     /// The call waits for a busy node as long as that node makes progress. After a node has been unresponsive for
-    /// <see cref="CacheOptions.ResponseTimeout"/>, calls succeed without it, which is logged and counted in
-    /// <c>mosaik.collections.cache.unconfirmed</c>.
+    /// <see cref="CacheOptions.ResponseTimeout"/>, calls succeed without that node's acknowledgement. Such calls are logged and counted in
+    /// the metric <c>mosaik.collections.cache.unconfirmed</c>.
     /// </remarks>
     /// <param name="key">The key.</param>
     /// <param name="value">The new value.</param>
@@ -224,7 +224,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     /// <inheritdoc cref="CacheDriver.IsOpenOn"/>
     internal bool IsOpenOn(PeerId peer) => _driver.IsOpenOn(peer);
 
-    /// <summary>Enumerates the entries of a closed cache. Other nodes may have changed them since.</summary>
+    /// <summary>Enumerates the entries that this node had when the cache was closed. The values may be stale.</summary>
     internal IEnumerable<KeyValuePair<TKey, TValue>> GetFinalEntries() => Decode(_driver.Entries(evenIfClosed: true));
 
     internal ValueTask RemoveByPrefixAsync(byte[] prefix, CancellationToken cancellationToken)
@@ -233,7 +233,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
         return _driver.RemoveByPrefixAsync(prefix, cancellationToken);
     }
 
-    /// <summary>A lower bound of the serialized size, with which oversized input is refused before it is copied.</summary>
+    /// <summary>Returns a lower bound on the serialized size, so that oversized input can be rejected before it is serialized.</summary>
     private static int MinBytesOf<T>(T part) => part switch { string text => text.Length, byte[] bytes => bytes.Length, _ => 0 };
 
     private static TimeSpan ClampLifetime(TimeSpan time, string name) =>
@@ -245,7 +245,8 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     {
         foreach (var entry in entries)
         {
-            // Keys from other nodes are not validated on arrival. No caller can look up a key that this release cannot decode.
+            // Keys from other nodes are not validated on arrival. Skip keys that cannot be decoded, because no local caller could look them
+            // up.
             if (_keys.TryDecode(entry.Key, out var key).IsSuccess)
                 yield return new(key!, _values.Decode(entry.Value)); // decoding succeeded
         }
@@ -308,7 +309,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
     {
         try
         {
-            // Another format may compress a value.
+            // The lower bound holds only for postcard, because other formats may compress the value.
             var isTooLarge = MinBytesOf(part) > limit && codec is not ValueCodec { Format.IsPostcard: false };
             var bytes = isTooLarge ? null : encode(codec, part);
             return bytes?.Length <= limit ? bytes : throw new InvalidDataException(
@@ -328,7 +329,7 @@ public sealed class Cache<TKey, TValue> : IAsyncDisposable, IDisposable
         RequireOpen();
     }
 
-    [SuppressMessage("Maintainability", "CA1513", Justification = "that would name the types with their assemblies, and not the cache")]
+    [SuppressMessage("Maintainability", "CA1513", Justification = "ThrowIf would report the generic type's name instead of the cache's name")]
     private void RequireOpen()
     {
         if (_disposed != 0)

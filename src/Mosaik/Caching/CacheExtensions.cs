@@ -24,7 +24,7 @@ public static class CacheExtensions
         ArgumentNullException.ThrowIfNull(cache);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
 
-        // No key is long enough to match a longer prefix.
+        // A prefix that exceeds the maximum key size cannot match any key.
         return StrictUtf8.GetByteCount(prefix) > CacheSettings.MaxKeyBytes
             ? default
             : cache.RemoveByPrefixAsync(StrictUtf8.GetBytes(prefix), cancellationToken);

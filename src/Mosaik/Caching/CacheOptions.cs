@@ -38,8 +38,7 @@ public sealed record CacheOptions
     public TimeSpan AnswerTimeout { get => ResponseTimeout; init => ResponseTimeout = value; }
 
     /// <summary>
-    /// How long <c>GetOrAddAsync</c> waits for a value factory on another node before it runs its own. The default is
-    /// 30 s.
+    /// How long <c>GetOrAddAsync</c> waits for a value factory on another node before it runs the local factory. The default is 30 s.
     /// </summary>
     public TimeSpan FactoryTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
@@ -63,8 +62,8 @@ public sealed record CacheOptions
     public IReadOnlyList<ITicketValidator> Tickets { get; init; } = [];
 
     /// <summary>
-    /// Whether the cache is included in <see cref="Network.CheckReadiness()"/> and in the .NET host's health checks.
-    /// The default is true. The first handle that this node opens determines the value.
+    /// Whether the cache is included in <see cref="Network.CheckReadiness()"/> and in the .NET host's health checks. The default is true.
+    /// If a node opens the cache several times, the setting of the first call applies.
     /// </summary>
     public bool AffectsReadiness { get; init; } = true;
 

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-/// <content>Opening caches, which do not use groups.</content>
+/// <content>Opens and closes caches. Unlike the other collections, caches do not use Raft groups.</content>
 public sealed partial class NetworkCollections
 {
     private readonly Lock _lock = new();
@@ -37,7 +37,7 @@ public sealed partial class NetworkCollections
     /// An option is invalid, or a type cannot be used in this collection.
     /// </exception>
     /// <exception cref="NotSupportedException">
-    /// A type, or the field or property that the message names, cannot be serialized.
+    /// The key or value type cannot be serialized. The exception message names the unsupported type, field or property.
     /// </exception>
     /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public Cache<TKey, TValue> Cache<TKey, TValue>(string name, CacheOptions? options = null)
@@ -73,7 +73,7 @@ public sealed partial class NetworkCollections
         }
     }
 
-    /// <summary>Closes a handle; the last one leaves the cache.</summary>
+    /// <summary>Releases one handle, and closes the cache on this node if no handles remain.</summary>
     internal ValueTask ReleaseAsync(CacheDriver driver)
     {
         lock (_lock)
@@ -81,7 +81,7 @@ public sealed partial class NetworkCollections
             if (--driver.HandleCount > 0)
                 return default;
             _caches.Remove(driver.Channel);
-            return driver.DisposeAsync(); // started under the lock, so that the channel is free for the next open
+            return driver.DisposeAsync(); // disposal starts under the lock, so the channel is released before the cache can be reopened
         }
     }
 }

@@ -1,12 +1,13 @@
 namespace Mosaik.Codecs;
 
-/// <summary>Bounds the decoded keys and values that a node's collections keep for their readers. Any thread may use it.</summary>
+/// <summary>A size-limited cache of the deserialized keys and values of a node's collections. This class is thread-safe.</summary>
 /// <remarks>
-/// <para>This is a segmented cache in the manner of 2Q. A first read puts the object on probation, in a small queue that is all a scan can
-/// flush. A second read makes it hot: the item then refers to it directly, so further reads neither lock nor write. When the cache is full,
-/// the oldest hot object returns to probation, from which another read rescues it.</para>
-/// <para>An object that leaves probation is replaced by a marker of its age. If it is read again before the misses since then add up to
-/// the limit, it belongs to a working set that fits, and becomes hot at once.</para>
+/// <para>The cache is segmented, like 2Q. The first read puts an object into a small probation queue, so a full scan can flush only that
+/// queue. A second read promotes the object to the hot queue. The collection item then references the object directly, so further reads
+/// need no lock and no bookkeeping. When the cache is full, the oldest hot object is demoted to probation, where another read can promote
+/// it again.</para> <para>An object that is evicted from probation leaves a marker, which records the total size of all cache misses so
+/// far. On the next read, the marker shows how many bytes have been missed since the eviction. If that amount is below the limit, the
+/// working set fits into the cache, so the object becomes hot immediately.</para>
 /// </remarks>
 internal sealed class DecodedValues(long limit)
 {
@@ -15,7 +16,7 @@ internal sealed class DecodedValues(long limit)
     private readonly Lock _lock = new();
     private readonly Queue<(DecodedSlots Item, bool IsKey, Cold Cold)> _probation = [];
 
-    // The references are weak, so that a row which was replaced is collected together with its value.
+    // The references are weak, so that a replaced item can be garbage-collected together with its decoded value.
     private Queue<(WeakReference<DecodedSlots> Item, bool IsKey, int Bytes)> _hot = [];
     private Cold _marker = new(null, 0, 0);
     private long _limit = limit, _hotBytes, _probationBytes, _missedBytes, _sweepAt = MinSweepBytes;
@@ -23,7 +24,7 @@ internal sealed class DecodedValues(long limit)
     /// <summary>An estimate of the memory in use.</summary>
     public long Bytes => Volatile.Read(ref _hotBytes) + Volatile.Read(ref _probationBytes);
 
-    /// <summary>The limit of <see cref="Bytes"/>. Lowering it evicts at once.</summary>
+    /// <summary>The maximum of <see cref="Bytes"/>. Lowering the limit evicts objects immediately.</summary>
     public long Limit
     {
         get => Volatile.Read(ref _limit);
@@ -41,7 +42,9 @@ internal sealed class DecodedValues(long limit)
 
     private long ProbationLimit => Math.Min(_limit / 8, MaxProbationBytes);
 
-    /// <summary>Returns the object that is on probation for an item and makes it hot, or returns null.</summary>
+    /// <summary>
+    /// Promotes an item's decoded key or value from probation to the hot queue and returns it. Returns null if it is not on probation.
+    /// </summary>
     public object? Promote(DecodedSlots item, bool isKey)
     {
         if (item[isKey] is not Cold { Value: { } value } cold)
@@ -56,13 +59,13 @@ internal sealed class DecodedValues(long limit)
         return value;
     }
 
-    /// <summary>Offers an object that was just decoded, with its estimated size.</summary>
+    /// <summary>Caches a newly decoded object, unless its estimated size is too large.</summary>
     public void Add(DecodedSlots item, bool isKey, object value, long size)
     {
         var bytes = (int)Math.Min(size + EntryBytes, int.MaxValue);
         lock (_lock)
         {
-            // Another reader may have been faster.
+            // Another thread may already have cached the object.
             var slot = item[isKey];
             if (slot is not (null or Cold { Value: null }) || bytes > _limit - ProbationLimit)
                 return;
@@ -117,11 +120,14 @@ internal sealed class DecodedValues(long limit)
         }
     }
 
-    /// <summary>The content of a slot that is not hot: an object on probation with its size, or a marker with the misses before it.</summary>
+    /// <summary>
+    /// The content of a slot that is not hot. An object on probation uses <c>Value</c> and <c>Bytes</c>. An eviction marker uses only
+    /// <c>MissedBytes</c>, the total size of all misses at the time of the eviction.
+    /// </summary>
     internal sealed record Cold(object? Value, int Bytes, long MissedBytes);
 }
 
-/// <summary>The places of an item's decoded key and value. Only <see cref="DecodedValues"/> writes them.</summary>
+/// <summary>The two slots in which a collection item caches its decoded key and value. Only <see cref="DecodedValues"/> modifies them.</summary>
 internal abstract class DecodedSlots
 {
     private object? _key, _value;

@@ -51,7 +51,8 @@ public sealed class CollectionDefinition<TWriter, TReader>
         OnlineAsync(Reader(collections), cancellationToken);
 
     /// <summary>
-    /// Opens the collection with the options that <paramref name="configure"/> derives from the definition's options, which may be null.
+    /// Opens the collection with adjusted options. <paramref name="configure"/> receives the definition's options, or null if there are
+    /// none, and returns the options to use.
     /// </summary>
     internal TReader Open(NetworkCollections collections, bool isWriter, Func<CollectionOptions?, CollectionOptions> configure) => isWriter
         ? _write(collections, StoreId, configure(_options?.Invoke()))

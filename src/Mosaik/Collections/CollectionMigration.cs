@@ -23,7 +23,7 @@ namespace Mosaik.Collections;
 /// </example>
 public sealed class CollectionMigration
 {
-    /// <summary>The advice for the error that the source exists with other types or in another format.</summary>
+    /// <summary>The fix that error messages suggest when the source collection exists with different types or a different format.</summary>
     internal const string SourceFix = "give the old type the members, the [WireName] and the Format of the previous release";
 
     private CollectionMigration(StoreId source, Type itemType) => (Source, ItemType) = (source, itemType);
@@ -35,11 +35,12 @@ public sealed class CollectionMigration
     internal Type ItemType { get; }
 
     /// <summary>
-    /// Opens the source as a writer or a reader. The options come from the .NET host's configuration, and are null without a host.
+    /// Opens the source collection. The options argument comes from the .NET host's configuration, and is null without a host. The Boolean
+    /// argument selects a writer (true) or a reader.
     /// </summary>
     internal Func<NetworkCollections, CollectionOptions?, bool, CollectionReader> OpenSource { get; private init; } = null!; // set by From
 
-    /// <summary>Returns an <see cref="IEnumerable{T}"/> of <see cref="ItemType"/> for the source.</summary>
+    /// <summary>Converts the source's items, and returns them as an <see cref="IEnumerable{T}"/> of <see cref="ItemType"/>.</summary>
     internal Func<CollectionReader, object> Convert { get; private init; } = null!; // set by From
 
     /// <summary>Migrates a map to a new map with the same keys.</summary>
@@ -48,7 +49,9 @@ public sealed class CollectionMigration
     /// <typeparam name="TNew">The type of the new values.</typeparam>
     /// <param name="source">The name of the old map.</param>
     /// <param name="convert">Converts one value.</param>
-    /// <param name="configure">Sets the options that the earlier release gave the source in code, such as its format. Null keeps the defaults.</param>
+    /// <param name="configure">
+    /// Applies the options with which the earlier release opened the source, such as its format. If null, the defaults apply.
+    /// </param>
     /// <returns>The declaration.</returns>
     public static CollectionMigration FromMap<TKey, TOld, TNew>(
         StoreId source, Func<TOld, TNew> convert, Func<CollectionOptions, CollectionOptions>? configure = null)
@@ -98,7 +101,7 @@ public sealed class CollectionMigration
                 return (configure?.Invoke(options) ?? options) with
                 {
                     AffectsReadiness = false,
-                    AllowEmptyStart = false, // an empty source would copy nothing
+                    AllowEmptyStart = false, // the migration must not copy from a newly created, empty source
                     ConflictFix = SourceFix,
                 };
             }),

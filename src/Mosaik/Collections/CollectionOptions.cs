@@ -10,8 +10,9 @@ namespace Mosaik.Collections;
 /// The options of a collection on one node. The record is immutable; use <c>with</c> to create a modified copy.
 /// </summary>
 /// <remarks>
-/// All members must agree on the options that are marked with <see cref="AffectsGroupIdAttribute"/>, except for the numbers of
-/// <see cref="Safety.Majority(int)"/>. A node with other values is suspended, unless it sets <see cref="ReplicationOptions.AllowEmptyStart"/>.
+/// All members must agree on the options that are marked with <see cref="AffectsGroupIdAttribute"/>; only the voter counts passed to
+/// <see cref="Safety.Majority(int)"/> may differ. The collection is suspended on a node whose options do not match, unless that node sets
+/// <see cref="ReplicationOptions.AllowEmptyStart"/>.
 /// </remarks>
 public sealed record CollectionOptions : ReplicationOptions
 {
@@ -29,9 +30,9 @@ public sealed record CollectionOptions : ReplicationOptions
     public SnapshotSyncOptions Sync { get; init; } = new();
 
     /// <summary>
-    /// How willing this node is to become leader while it has a writer open. Readers become leader only when no writer
-    /// can. A short-lived program that only changes something should use <see cref="LeadershipPreference.Observer"/>:
-    /// it can write, but cannot bootstrap the collection or cause a split brain.
+    /// How willing this node is to become leader while it has the collection open for writing. Readers become leader only when no writer
+    /// can. A short-lived program, such as a script, should use <see cref="LeadershipPreference.Observer"/>: an observer can write, but
+    /// cannot bootstrap the collection or cause a split brain.
     /// </summary>
     public LeadershipPreference Preference { get; init; }
 
@@ -40,8 +41,8 @@ public sealed record CollectionOptions : ReplicationOptions
     public bool MayFound { get => AllowBootstrap; init => AllowBootstrap = value; }
 
     /// <summary>
-    /// How long a restarted member waits before it becomes leader without a majority of the members that were present
-    /// at its last write, which may have newer data. This applies to <see cref="Safety.Available"/> with a data
+    /// How long a restarted member waits for its former peers, which may have newer data, before it may become leader without them. It
+    /// waits for a majority of the members that were present at its last write. This applies to <see cref="Safety.Available"/> with a data
     /// directory. The default is 30 s, and the value may be infinite.
     /// </summary>
     public TimeSpan RejoinTimeout { get; init; } = TimeSpan.FromSeconds(30);
@@ -59,8 +60,8 @@ public sealed record CollectionOptions : ReplicationOptions
     public DatumFormat? Format { get; init; }
 
     /// <summary>
-    /// How a priority queue compares priorities. Choosing <see cref="PriorityOrder.ByComparer"/> creates a separate
-    /// collection; the other values are interchangeable.
+    /// How a priority queue compares priorities. Switching to or from <see cref="PriorityOrder.ByComparer"/> creates a separate collection.
+    /// Switching between the other values does not.
     /// </summary>
     [AffectsGroupId]
     public PriorityOrder PriorityOrder { get; init; }
@@ -71,36 +72,39 @@ public sealed record CollectionOptions : ReplicationOptions
     public int MaxCommandBytes { get; init; } = 16 * 1024 * 1024;
 
     /// <summary>
-    /// How long a write waits for a leader, at startup or during a failover. The default is 15 s; with zero, the write
-    /// fails immediately. Within this time, a write that is known to be lost is retried, in order with this node's
-    /// other writes. A write that is making progress does not time out. Unless the value exceeds the default, a write
-    /// fails immediately when too few replicas have evidently opened the collection. <c>GetAsync</c> and
-    /// <see cref="CollectionReader.CatchUpAsync"/> use the same timeout.
+    /// How long a write waits for a leader, at startup or during a failover. The default is 15 s; with zero, the write fails immediately.
+    /// Within this time, a write that is known to be lost is retried, in order with this node's other writes. A write that is making
+    /// progress does not time out. If this node knows that too few replicas have opened the collection, a write fails immediately; set a
+    /// value above the default to wait instead. <c>GetAsync</c> and <see cref="CollectionReader.CatchUpAsync"/> use the same timeout.
     /// </summary>
     public TimeSpan WriteTimeout { get; init; } = RetrySettings.DefaultTimeout;
 
     /// <summary>
-    /// Fills the collection from an earlier one with another name, type or format, once per cluster. The default is null. A migration needs a
-    /// quorum (<see cref="NetworkOptions.Replicas"/>), and must be set on the first handle that this node opens.
+    /// A migration that fills this collection, once per cluster, from an earlier collection with another name, type or format. The default
+    /// is null. A migration needs a quorum (<see cref="NetworkOptions.Replicas"/>), and must be set on the first handle that this node
+    /// opens.
     /// </summary>
     public CollectionMigration? Migration { get; init; }
 
     /// <summary>
-    /// Whether the collection is used although the source of its <see cref="Migration"/> was written after the copy, as happens in a rollback.
-    /// The default is false: a node that starts in that situation fails the collection's calls and is not ready. Those writes stay in the source.
+    /// Whether to ignore writes made to the <see cref="Migration"/>'s source collection after it was copied, for example while a release
+    /// was rolled back. Such writes are never copied. If false (the default), a node that detects them at startup rejects calls to this
+    /// collection and reports that it is not ready.
     /// </summary>
     public bool IgnoreLateWrites { get; init; }
 
-    /// <summary>For tests and the simulation: settings that only a custom state machine interprets, such as the bounds of a table.</summary>
+    /// <summary>Settings for a custom state machine, such as a table's limits. Only tests and the simulation set them.</summary>
     internal object? MachineSettings { get; init; }
 
-    /// <summary>The options that a host's settings give the source of the <see cref="Migration"/>.</summary>
+    /// <summary>The options for the <see cref="Migration"/>'s source collection, from the .NET host's configuration.</summary>
     internal CollectionOptions? SourceSettings { get; init; }
 
-    /// <summary>For the simulation: receives everything that this member applies.</summary>
+    /// <summary>Lets the simulation observe all changes that this member applies.</summary>
     internal Protocol.Merging.IHistoryObserver? Observer { get; init; }
 
-    /// <summary>For the CLI, which handles the application's types as bytes: their wire names, in place of those of the opened types.</summary>
+    /// <summary>
+    /// Overrides the wire names of the key and value types. The CLI uses this to open an application's collection as raw bytes.
+    /// </summary>
     internal string[]? TypeNames { get; init; }
 
     /// <summary>Validates the options.</summary>

@@ -12,7 +12,9 @@ public abstract partial class CollectionReader
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private protected static async ValueTask<bool> OutcomeOf(ValueTask<ReplyAt<bool>> exchange) => await exchange.ConfigureAwait(false);
 
-    /// <summary>The revision after a compare-exchange, which is known even if its outcome is not.</summary>
+    /// <summary>
+    /// Returns the revision of a compare-exchange. The revision is known even if the reply with the comparison's result was lost.
+    /// </summary>
     private protected static async ValueTask<Revision> RevisionOf(ValueTask<ReplyAt<bool>> exchange)
     {
         try
@@ -29,7 +31,7 @@ public abstract partial class CollectionReader
     /// <param name="arguments">The caller's arguments, for exceptions.</param>
     /// <param name="expected">The expected value.</param>
     /// <param name="replacement">The new value.</param>
-    /// <param name="read">Returns the stored bytes on this node; null = no value.</param>
+    /// <param name="read">Returns the bytes stored on this node, or null if there is no value.</param>
     /// <param name="encode">Encodes the command for the expected and the new bytes.</param>
     /// <param name="cancellationToken">Stops the wait and further attempts.</param>
     private protected ValueTask<ReplyAt<bool>> ExchangeAsync<TArguments, TValue>(
@@ -50,8 +52,9 @@ public abstract partial class CollectionReader
 
         ValueTask<ReplyAt<bool>> Attempt(Func<TArguments, byte[]> prepare) => ExecuteWithReplyAsync(Encode(prepare, arguments), arguments, cancellationToken);
 
-        // After a failed comparison, this node has applied everything before the attempt. If it now holds the expected value in a different
-        // encoding, the cause was a stale replica or a write to properties that this release does not know, so retry.
+        // Replicas compare bytes, so an attempt can fail although the values are equal: the local replica may have been stale, or another
+        // application version may have changed only properties that are unknown here. After a failed attempt, the local replica has applied
+        // all earlier writes. Retry if it now holds the expected value in a different encoding.
         async ValueTask<ReplyAt<bool>> RetryAsync(ValueTask<ReplyAt<bool>> first)
         {
             var outcome = await first.ConfigureAwait(false);

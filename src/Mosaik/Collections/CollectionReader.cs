@@ -13,10 +13,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// The base class of all collection handles, which also submits the writes of those that can write.
-/// Synchronous reads use this node's latest state, which may be stale: they
-/// take no lock, never wait, and work while offline and after the handle is closed. If the collection has failed on
-/// this node, reads throw <see cref="CollectionClosedException"/>.
+/// The base class of all collection handles, both read-only and read-write. Synchronous reads use this node's latest state, which may be
+/// stale. They take no lock, never wait, and work while offline and after the handle is closed. If the collection has failed on this node,
+/// reads throw <see cref="CollectionClosedException"/>.
 /// </summary>
 /// <remarks>Handles are thread-safe. The node leaves the collection when its last handle is disposed.</remarks>
 public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
@@ -70,7 +69,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     private protected CollectionInstance Instance => _handle.Instance;
 
-    /// <summary>Whether a write that was applied on both sides of a partition appears twice after the merge.</summary>
+    /// <summary>
+    /// Whether writes accumulate, as appends to a list do. If such a write is applied on both sides of a partition, it appears twice after
+    /// the merge.
+    /// </summary>
     private protected virtual bool HasCumulativeWrites => false;
 
     private RetrySettings Retry => new(_handle.Options.WriteTimeout, RetryPolicy.IfNotExecuted, IsCumulative: HasCumulativeWrites);
@@ -82,16 +84,17 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     /// <inheritdoc cref="ReadBarrier.Rounds"/>
     internal long CurrentReadRounds => Instance.Barrier.Rounds;
 
-    /// <summary>The layout of the other members' types, for the CLI; null if it is not known.</summary>
+    /// <summary>Returns the layout (schema) of the types that the other members use, or null if it is unknown. The CLI uses it.</summary>
     internal ValueTask<Postcard.Layouts.Layout?> GetPeerLayoutAsync() => Instance.Group.GetPeerLayoutAsync();
 
     /// <summary>
     /// Waits until this replica has every write that was acknowledged before the call, on any node. Reads that follow the call see those writes.
     /// </summary>
     /// <remarks>
-    /// The read is linearizable under <c>Safety.Majority</c> and <c>Safety.Strict</c>. Under <c>Safety.Available</c> it is current on this side of
-    /// a network partition only. It costs one round trip to the leader, which concurrent calls on a node share, and writes nothing to the log.
-    /// During a leader change it retries for <see cref="CollectionOptions.WriteTimeout"/>.
+    /// The read is linearizable under <c>Safety.Majority</c> and <c>Safety.Strict</c>. Under <c>Safety.Available</c>, it does not see
+    /// writes on the other side of a network partition. The call costs one round trip to the leader and writes nothing to the log.
+    /// Concurrent calls on a node share the round trip. During a leader change, the call retries for
+    /// <see cref="CollectionOptions.WriteTimeout"/>.
     /// </remarks>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The revision of this replica after the wait.</returns>
@@ -123,10 +126,10 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         NodeWork.Block(() => DisposeAsync().AsTask());
     }
 
-    /// <summary>The codec of the values; a set has none.</summary>
-    private protected ValueCodec<T> ValuesOf<T>() => (ValueCodec<T>)Instance.Values!; // handles have the types of their instance
+    /// <summary>Returns the value codec. Do not call it for a set, which has only keys.</summary>
+    private protected ValueCodec<T> ValuesOf<T>() => (ValueCodec<T>)Instance.Values!; // a handle has the same value type as its instance
 
-    /// <summary>A state that contains every write that was acknowledged before the call.</summary>
+    /// <summary>Waits for and returns a state that contains every write acknowledged before the call.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private protected async ValueTask<CollectionState> CurrentStateAsync(CancellationToken cancellationToken)
     {
@@ -181,11 +184,12 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         {
             var updated = When.Updated(); // created before the state is read, so that no update is missed
             Instance.ThrowIfFailed();
-            var isMigrating = Instance.IsMigrating; // read before the state, which may be an incomplete copy
+            var isMigrating = Instance.IsMigrating; // read this first: a state that is read during a migration may be incomplete
             var after = Instance.Published;
             if (after == CollectionState.Unloaded)
             {
-                // A table's feed resumes from its checkpoint, so it releases the old rows too. Other watches need the old values.
+                // The state was unloaded to free memory. A table's change feed can resume from its checkpoint, so it releases the previous
+                // state as well. Other watches keep the previous state, because they report old values.
                 if (Instance.Custom is not null)
                     yield return (before = null, after);
                 await updated.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -210,7 +214,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         }
     }
 
-    [SuppressMessage("Maintainability", "CA1513", Justification = "that would name the types with their assemblies, and not the collection")]
+    [SuppressMessage("Maintainability", "CA1513", Justification = "ThrowIf would report the generic type's name instead of the collection's name")]
     private protected void ThrowIfDisposed()
     {
         if (Volatile.Read(ref _disposed) != 0)
@@ -220,7 +224,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private long Reserve(byte[] command, int items) => Instance.Group.Quota.Reserve(
         command.Length + ((long)items * CollectionCore.MaxItemOverhead),
         (Instance, command),
-        static write => write.Instance.CreateCore!().GrowthOf(write.command, write.Instance.Published)); // a table submits its own writes
+        static write => write.Instance.CreateCore!().GrowthOf(write.command, write.Instance.Published)); // null only for a table, which does not use this method
 
     private ValueTask<T> AfterMigrationAsync<TArguments, T>(
         byte[] command, TArguments arguments, Func<byte[], byte[], RetrySettings, CancellationToken, ValueTask<T>> submit, RetrySettings retry, CancellationToken cancellationToken) =>

@@ -32,8 +32,8 @@ public sealed class CollectionWhen
     /// <returns>The condition.</returns>
     public CollectionCondition Updated()
     {
-        // Compare references, because a state that replaces a partition's writes can have the same revision. A new state is published
-        // before the status that re-evaluates this condition.
+        // Compare references instead of revisions, because the state that is installed after a partition heals can have the same revision
+        // as the old state. The condition is re-evaluated on each status update, and a new state is always published before that update.
         var start = _instance.Published;
         return On(_ => !ReferenceEquals(_instance.Published, start) && !_instance.IsMigrating);
     }

@@ -6,9 +6,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <content>
-/// Read-modify-write operations. They are built on compare-and-swap, which Rust members and all versions support.
-/// </content>
+/// <content>Read-modify-write operations. They are built on compare-and-swap, which Rust nodes and all Mosaik versions support.</content>
 public sealed partial class Map<TKey, TValue>
 {
     private const int MaxConcurrentRemovals = 4096;
@@ -20,10 +18,9 @@ public sealed partial class Map<TKey, TValue>
     /// is retried, so concurrent updates are not lost.
     /// </summary>
     /// <remarks>
-    /// Pending updates of one key on this handle are combined into one write, in call order. They are not ordered
-    /// relative to other writes that you have not awaited. With <c>Safety.Available</c>, if both sides of a network
-    /// partition update a key, only one side's updates survive. Fields of the stored value that this release does not
-    /// know are preserved.
+    /// Pending updates of one key on this handle are combined into one write, in call order. They are not ordered relative to other writes
+    /// that you have not awaited. With <c>Safety.Available</c>, if both sides of a network partition update a key, only one side's updates
+    /// survive. Unknown fields, which another version of the application has stored in the value, are preserved.
     /// </remarks>
     /// <param name="key">The key.</param>
     /// <param name="update">
@@ -38,7 +35,9 @@ public sealed partial class Map<TKey, TValue>
     /// <exception cref="CollectionOfflineException{TArguments}">
     /// The update was not applied, or its outcome is unknown. The exception contains the key.
     /// </exception>
-    /// <exception cref="CollectionDecodingException">This release cannot decode the stored value; nothing was written.</exception>
+    /// <exception cref="CollectionDecodingException">
+    /// This version of the application cannot decode the stored value. Nothing was written.
+    /// </exception>
     /// <exception cref="CollectionEncodingException{TArguments}">
     /// The write cannot be serialized or is too large.
     /// </exception>

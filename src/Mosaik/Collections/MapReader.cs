@@ -46,7 +46,7 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     /// <param name="key">The key.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>A copy of the value, which the caller may change, or no value if the key does not exist.</returns>
-    /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
+    /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<TValue>> GetAsync(TKey key, CancellationToken cancellationToken = default)
     {
@@ -57,8 +57,8 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     }
 
     /// <summary>
-    /// Watches the collection for changes. The first update contains the current state, and each later one follows a
-    /// change. A slow reader receives the changes of several writes in one update.
+    /// Watches the collection for changes. The first update contains the current state, and a further update follows each change. A slow
+    /// reader receives the changes of several writes in one update.
     /// </summary>
     /// <param name="cancellationToken">Cancels the enumeration.</param>
     /// <returns>The updates. The enumeration throws when the collection is closed.</returns>
@@ -73,8 +73,9 @@ public class MapReader<TKey, TValue> : CollectionReader, IReadOnlyDictionary<TKe
     }
 
     /// <summary>
-    /// Reports each network partition after this call in which this node was on the losing side. A report follows the
-    /// merge of this side's changes and describes the conflicts, where the other side's values replaced this node's.
+    /// Reports the merges that follow network partitions, from this call on. When a partition heals, one side's history is kept and the
+    /// other side's changes are merged into it. If this node's changes were merged, it receives a report that lists the conflicts: the keys
+    /// whose local values were discarded.
     /// </summary>
     /// <param name="cancellationToken">Cancels the enumeration.</param>
     /// <returns>

@@ -6,15 +6,18 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-/// <content>The collections that a migration opens beside its target.</content>
+/// <content>Opens the additional collections that a migration needs.</content>
 public sealed partial class NetworkCollections
 {
-    /// <summary>Opens the source and the progress record before the target, so that no peer sees the target without them.</summary>
-    /// <param name="migration">The declaration.</param>
+    /// <summary>
+    /// Opens a migration's source collection and progress register. They must be opened before the target, because peers assume that a node
+    /// with only the target open is not configured with the migration.
+    /// </summary>
+    /// <param name="migration">The migration.</param>
     /// <param name="store">The target's name.</param>
-    /// <param name="baseId">The target's id without its safety mode.</param>
+    /// <param name="baseId">The target's group id, derived without the safety mode.</param>
     /// <param name="options">The target's options.</param>
-    /// <param name="plan">How the target is written.</param>
+    /// <param name="plan">Encodes the converted items as commands for the target.</param>
     /// <param name="isWriter">Whether this node can lead the target.</param>
     private MigrationHandles OpenMigration(
         CollectionMigration migration, StoreId store, GroupId baseId, CollectionOptions options, MigrationPlan plan, bool isWriter)

@@ -9,14 +9,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections;
 
-// Each kind of collection has two methods: one opens a read-write handle, and one a read-only handle.
+// Each kind of collection has one method that opens a read-write handle and another that opens a read-only handle.
 public sealed partial class NetworkCollections
 {
     /// <summary>Opens a replicated dictionary for reading and writing.</summary>
     /// <remarks>
-    /// All nodes that open a map with the same name, types and options share it; a map with a different definition does
-    /// not have its data. The map appears empty on this node until <see cref="CollectionWhen.Online"/> is met. Writes
-    /// wait for a leader automatically. Dispose the handle to leave the map.
+    /// All nodes that open a map with the same name, types and options share its data. Different types or options identify a different map.
+    /// The map appears empty on this node until <see cref="CollectionWhen.Online"/> is met. Writes wait for a leader automatically. Dispose
+    /// the handle to leave the map.
     /// </remarks>
     /// <example>
     /// <code>
@@ -34,7 +34,7 @@ public sealed partial class NetworkCollections
     /// An option is invalid, or a type cannot be used in this collection.
     /// </exception>
     /// <exception cref="NotSupportedException">
-    /// A type, or the field or property that the message names, cannot be serialized.
+    /// A type cannot be serialized. The exception message names the unsupported type, field or property.
     /// </exception>
     /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public Map<TKey, TValue> Map<TKey, TValue>(StoreId store, CollectionOptions? options = null)
@@ -136,7 +136,7 @@ public sealed partial class NetworkCollections
     /// An option is invalid, or a type cannot be used in this collection.
     /// </exception>
     /// <exception cref="NotSupportedException">
-    /// A type, or the field or property that the message names, cannot be serialized.
+    /// A type cannot be serialized. The exception message names the unsupported type, field or property.
     /// </exception>
     /// <exception cref="NetworkClosedException">The node is shutting down.</exception>
     public PriorityQueue<TPriority, TKey, TValue> PriorityQueue<TPriority, TKey, TValue>(
@@ -226,7 +226,10 @@ public sealed partial class NetworkCollections
         return values;
     }
 
-    /// <summary>The names of the types in the identity. The value type comes last; any format except postcard replaces its name.</summary>
+    /// <summary>
+    /// Returns the type names from which the collection's id is derived. The value type comes last. If values use a format other than
+    /// postcard, the format's name is used instead of the value type's name.
+    /// </summary>
     private string[] NamesOf(Type[] types, ValueCodec? values) => values?.Format.WireName is { } format
         ? [.. types[..^1].Select(_names.Resolve), format]
         : Array.ConvertAll(types, _names.Resolve);

@@ -54,7 +54,10 @@ public sealed partial class NetworkCollections
     /// <inheritdoc cref="DecodedValues"/>
     internal DecodedValues Decoded { get; }
 
-    /// <summary>The local content of an open collection; null if none has the name. The target of a migration hides a source of the same name.</summary>
+    /// <summary>
+    /// Returns the local content of the open collection with the given name, or null if there is none. If a migration's source and target
+    /// have the same name, the target is returned.
+    /// </summary>
     /// <exception cref="MosaikException">The collection cannot be read on this node.</exception>
     internal (ItemTable Table, CollectionState State)? Browse(StoreId store) =>
         Services.List<CollectionInstance>().Where(open => open.StoreId == store).MaxBy(static open => open.Gate is not null) is { } instance
@@ -68,7 +71,7 @@ public sealed partial class NetworkCollections
         return core.Count;
     };
 
-    // A kind passes either createCore or createMachine.
+    // Callers pass either createCore (ordinary collections) or createMachine (data types with a custom state machine).
     private CollectionHandle Open(
         CollectionKind kind, StoreId store, CollectionOptions? options, bool isWriter, Func<CollectionCore>? createCore, Type[] types, ValueCodec? values,
         (string Role, LayoutUse Use, PostcardConverter Converter)[] keys, MigrationPlan plan, Func<CollectionInstance, UniqueId, ICustomMachine>? createMachine = null)
@@ -110,14 +113,14 @@ public sealed partial class NetworkCollections
             instance.Barrier = new ReadBarrier(instance, _context);
             instance.CountWriter(preference, 1);
             IStateMachine<byte[], Unit, Unit, bool>? machine = instance.Custom = createMachine?.Invoke(instance, signature);
-            machine ??= CreateMachine(instance, createCore!, signature, kind.SyncSignatureOf(names), kind.Capacity); // set without createMachine
+            machine ??= CreateMachine(instance, createCore!, signature, kind.SyncSignatureOf(names), kind.Capacity); // no custom machine, so createCore is set
             instance.Group = Services.Groups.Join(GroupKey.FromName(store), machine, groupOptions with { Layouts = LayoutsOf(keys, values), Service = instance });
             instance.Warnings = new OfflineWarnings(instance, _logger, _context);
             instance.Merger.Start();
             instance.Custom?.Start();
             if (migrationHandles is not null && options.Migration is { } migration)
             {
-                var copier = new MigrationCopier(instance, migration, plan, () => instance.Custom?.CreateScratch() ?? CreateScratch(createCore!())); // as above
+                var copier = new MigrationCopier(instance, migration, plan, () => instance.Custom?.CreateScratch() ?? CreateScratch(createCore!())); // no custom machine, so createCore is set
                 (instance.Migrator, migrationHandles) = (new Migrator(instance, migrationHandles, copier, _context, _logger), null);
             }
 
@@ -153,14 +156,15 @@ public sealed partial class NetworkCollections
             Observer = instance.Metrics,
         };
 
-        // All members must evict the same entry from a full queue, and Rust members would choose a different one.
+        // A bounded queue excludes Rust members: all members must evict the same entry when it is full, and Rust uses a different order.
         var isBounded = capacity is not (null or ulong.MaxValue);
         return new CollectionMachine(
             signature, new CollectionSync(sync, replica, options), replica, isBounded, () => instance.Preference);
     }
 
     /// <summary>
-    /// Throws the serializer's own error for an unsupported type. A static initializer would later wrap it in a less useful exception.
+    /// Throws if a type is not serializable. Without this early check, the error would surface later in a static initializer, wrapped in a
+    /// less useful exception.
     /// </summary>
     private static void RequireSerializable<T>() => PostcardSerializer.Default.GetConverter<T>();
 

@@ -16,7 +16,10 @@ public class OnceReader<T> : ValueReader<T>
     {
     }
 
-    /// <summary>Waits until the value has been written, and returns it. The call also waits through a migration or a suspension.</summary>
+    /// <summary>
+    /// Waits until the value has been written, and returns it. If the collection is migrating or suspended, the call keeps waiting instead
+    /// of throwing.
+    /// </summary>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The value.</returns>
     /// <exception cref="NetworkClosedException">The collection was closed, or the node is shutting down.</exception>

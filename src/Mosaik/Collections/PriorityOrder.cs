@@ -16,10 +16,10 @@ public enum PriorityOrder
     ByMembers = 1,
 
     /// <summary>
-    /// Uses the priority's <see cref="IComparable{T}"/> or <see cref="IComparable"/> implementation. It must define a
-    /// total order on the serialized data, give the same results on all members for the lifetime of the collection, and
-    /// never throw. Compare strings with <see cref="string.CompareOrdinal(string, string)"/>. Choosing this order
-    /// creates a separate collection from a queue of the same name with another order, and Rust nodes cannot join it.
+    /// Uses the priority's <see cref="IComparable{T}"/> or <see cref="IComparable"/> implementation. The implementation must define a total
+    /// order, depend only on serialized data, give the same results on all nodes for the lifetime of the collection, and never throw.
+    /// Compare strings with <see cref="string.CompareOrdinal(string, string)"/>. A queue with this order does not share data with a queue
+    /// of the same name that uses another order, and Rust nodes cannot join it.
     /// </summary>
     ByComparer = 2,
 }

@@ -26,7 +26,7 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
 
     private protected ValueCodec<TValue> Codec { get; }
 
-    /// <summary>Gets the maximum number of entries. Above it, the entry with the lowest priority is dropped.</summary>
+    /// <summary>Gets the maximum number of entries. When the queue exceeds this number, the entry with the lowest priority is dropped.</summary>
     public ulong Capacity { get; }
 
     /// <summary>Gets the lowest priority, or no value if the queue is empty.</summary>
@@ -61,7 +61,7 @@ public class PriorityQueueReader<TPriority, TKey, TValue> : CollectionReader, IR
     /// <returns>
     /// The entry, with a copy of the value that the caller may change, or no value if the key does not exist.
     /// </returns>
-    /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
+    /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<PriorityEntry<TPriority, TKey, TValue>>> GetAsync(TKey key, CancellationToken cancellationToken = default)
     {

@@ -4,12 +4,12 @@ using Mosaik.Groups;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// The version of a collection's state: the log index of the last entry that the state includes, or 0 before the first
-/// entry. A table counts its changes instead of log entries. Revisions of different collections cannot be compared.
+/// The version of a collection's state: the log index of the last entry that the state includes, or 0 before the first entry. For a table,
+/// the revision is a count of changes instead of a log index. Revisions of different collections cannot be compared.
 /// </summary>
 /// <remarks>
-/// The revision increases with every batch of writes. It can decrease only when this node's history is replaced by that
-/// of other members, as after a network partition.
+/// The revision increases with every batch of writes. It can decrease only when this node's log is replaced by another member's log, for
+/// example after a network partition.
 /// </remarks>
 /// <param name="Value">The log index.</param>
 public readonly partial record struct Revision(ulong Value) : IComparable<Revision>

@@ -15,8 +15,7 @@ public sealed record SnapshotSyncOptions
     public int FetchBatchSize { get; init; } = 2000;
 
     /// <summary>
-    /// How long a member keeps a snapshot that no member is fetching. The default is 10 s. The value must be a multiple
-    /// of 1 ms.
+    /// How long a member keeps a snapshot after it was last fetched. The default is 10 s. The value must be a multiple of 1 ms.
     /// </summary>
     [AffectsGroupId]
     public TimeSpan SnapshotTtl { get; init; } = TimeSpan.FromSeconds(10);
@@ -48,9 +47,9 @@ public sealed record SnapshotSyncOptions
     public int OutstandingPerSource { get; init; } = 32;
 
     /// <summary>
-    /// The maximum size, in bytes, of the new log entries that a member buffers while it fetches a snapshot. The
-    /// default is 64 MiB. The leader also retains this many bytes of its log for such a member, plus twice the snapshot
-    /// bytes that the member has received.
+    /// The maximum size, in bytes, of the new log entries that a member buffers while it fetches a snapshot. The default is 64 MiB. The
+    /// leader also delays log compaction for that member: it retains up to this many bytes, plus twice the size of the snapshot data
+    /// transferred so far.
     /// </summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 

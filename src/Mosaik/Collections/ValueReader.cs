@@ -39,7 +39,7 @@ public abstract class ValueReader<T> : CollectionReader
     /// <summary>Reads the current value: the result reflects every write that was acknowledged before the call, on any node.</summary>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>A copy of the value, which the caller may change, or no value if none is stored.</returns>
-    /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
+    /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<T>> GetAsync(CancellationToken cancellationToken = default)
     {

@@ -57,7 +57,7 @@ public class VecReader<T> : CollectionReader, IReadOnlyList<T>
     /// <param name="index">The index.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>A copy of the element, which the caller may change, or no value if the index is out of range.</returns>
-    /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
+    /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
     /// <inheritdoc cref="CollectionReader.CatchUpAsync" path="/remarks|/exception"/>
     public async ValueTask<Optional<T>> GetAsync(long index, CancellationToken cancellationToken = default)
     {

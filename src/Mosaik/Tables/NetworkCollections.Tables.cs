@@ -6,13 +6,14 @@ using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Collections;
 
-/// <content>Tables.</content>
+/// <content>Opens tables.</content>
 public sealed partial class NetworkCollections
 {
     /// <summary>Opens a table: a replicated key-value store with ordered keys, expiration (TTL), transactions and a change feed.</summary>
     /// <remarks>
-    /// A table needs a quorum, so set <see cref="NetworkOptions.Replicas"/>; 1 serves a single process. Values are stored as JSON, unless the
-    /// options name a format or the node's format is not postcard. Rust nodes cannot join a table.
+    /// A table needs a quorum, so set <see cref="NetworkOptions.Replicas"/>; use 1 for a single process. Values use the format in the
+    /// options, if one is set. Otherwise they use the node's format, except that JSON is used instead of postcard. Rust nodes cannot join a
+    /// table.
     /// </remarks>
     /// <typeparam name="TKey">The type of the keys: a string, integer, enum, Guid, date, time or byte array, or a tuple or record of those.</typeparam>
     /// <typeparam name="TValue">The type of the values.</typeparam>

@@ -10,15 +10,19 @@ public readonly record struct RowLifetime
 {
     private RowLifetime(LifetimeKind kind, long milliseconds = 0) => (Kind, Milliseconds) = (kind, Math.Clamp(milliseconds, 0, AgreedClock.MaxTimestamp));
 
-    /// <summary>Gets the lifetime of a row that never expires. This is the default, and it removes an earlier time to live.</summary>
+    /// <summary>
+    /// Gets the lifetime of a row that never expires. This is the default. Writing a row with it clears the row's previous time to live.
+    /// </summary>
     public static RowLifetime Unlimited => default;
 
-    /// <summary>Gets a value that keeps the expiration time or the owner of the existing row. A new row never expires.</summary>
+    /// <summary>
+    /// Gets a value that preserves the lifetime of an existing row. If the row does not exist yet, it is created without expiration.
+    /// </summary>
     public static RowLifetime Unchanged => new(LifetimeKind.Unchanged);
 
     /// <summary>
-    /// Gets the lifetime of an ephemeral row. It expires when this node closes the table, or has been unreachable for 10 seconds. If the node
-    /// was only disconnected, the row is restored when it reconnects, unless its key was set or removed meanwhile.
+    /// Gets the lifetime of an ephemeral row. The row expires when this node closes the table, or when the node has been unreachable for 10
+    /// seconds. If the node reconnects, the row is restored, unless its key was set or removed in the meantime.
     /// </summary>
     public static RowLifetime ThisProcess => new(LifetimeKind.Process);
 

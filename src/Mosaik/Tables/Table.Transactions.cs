@@ -13,7 +13,8 @@ public sealed partial class Table<TKey, TValue>
     /// changed meanwhile. Otherwise the function runs again.
     /// </summary>
     /// <param name="transaction">
-    /// A synchronous function without side effects. If it throws on current data, nothing is written and the caller gets the exception.
+    /// A synchronous function without side effects. If it throws after reading stale data, it runs again. If it throws after reading
+    /// current data, nothing is written and the exception propagates to the caller.
     /// </param>
     /// <param name="cancellationToken">Cancels the wait and further attempts. An attempt that is in flight may still be applied.</param>
     /// <returns>The revision of the transaction's writes, or the table's revision if it changed nothing.</returns>
@@ -27,7 +28,7 @@ public sealed partial class Table<TKey, TValue>
         var deadline = _context.Now + _timeout;
         Contention.Turn? turn = null;
 
-        // A state is current if it has all writes that were acknowledged before this call.
+        // Whether the local state is known to contain all writes that were acknowledged before this call.
         var isCurrent = false;
         Proposal? rejected = null;
         try
@@ -79,7 +80,8 @@ public sealed partial class Table<TKey, TValue>
         {
             ThrowIfDisposed();
 
-            // Without a leader, an empty write waits or fails exactly as the transaction's own write would.
+            // If the table is unavailable, submit an empty write instead of using the read barrier. The call then waits or fails exactly as
+            // a real write would.
             if (Instance.Group.IsOnline && !Instance.IsMigrating)
                 await Instance.Barrier.WaitAsync(Remaining(), cancellationToken).ConfigureAwait(false);
             else
@@ -102,7 +104,10 @@ public sealed partial class Table<TKey, TValue>
         return result!; // the last attempt has set it
     }
 
-    /// <summary>Runs the function once. Its exception may be due to stale data, so it is thrown only after the reads have been validated.</summary>
+    /// <summary>
+    /// Runs the function once. An exception is captured instead of thrown, because stale data may have caused it. The caller rethrows it
+    /// after the reads have been validated.
+    /// </summary>
     private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) Attempt(Action<TableTransaction<TKey, TValue>> function, uint conflicts)
     {
         var state = TableState.Of(State);
@@ -118,9 +123,13 @@ public sealed partial class Table<TKey, TValue>
         }
     }
 
-    /// <summary>A read of a current state needs no log entry, unless the leader has to decide whether one of its rows has expired.</summary>
+    /// <summary>
+    /// Whether a transaction must be committed through the log. A read-only transaction needs that only if it has read a row that appears
+    /// to be expired, because the leader's clock decides on expiration.
+    /// </summary>
     /// <remarks>
-    /// The leader has already decided this for the keys of a rejected attempt. Asking again could repeat forever while rows keep expiring.
+    /// Rows that the previous, rejected attempt read are exempt, because the leader has just checked them. Otherwise, the transaction could
+    /// retry forever while rows keep expiring.
     /// </remarks>
     private bool NeedsLog(TableState state, Proposal proposal, Proposal? rejected) => proposal.Writes.Length > 0 || Array.Exists(proposal.Conditions, read =>
         state.Items.Overdue(read, WallTime).Any(row => rejected is not { } earlier || !Array.Exists(earlier.Conditions, decided => decided.Covers(row.KeyBytes))));

@@ -97,7 +97,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     public async ValueTask<Revision> SetAsync(TKey key, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default) =>
         new(await WriteAsync(Codec.Set(Codec.SortKeyOf(key), key, value, lifetime), expected: null, cancellationToken).ConfigureAwait(false) ?? 0);
 
-    /// <summary>Adds a row unless its key already has one.</summary>
+    /// <summary>Adds a row if the key does not exist.</summary>
     /// <returns>True if the row was added.</returns>
     /// <inheritdoc cref="SetAsync"/>
     public async ValueTask<bool> TryAddAsync(TKey key, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default) =>
@@ -128,7 +128,10 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         }
     }
 
-    /// <summary>Sets a row if it still has a revision (compare-and-swap). The value keeps the members that only another release knows.</summary>
+    /// <summary>
+    /// Sets a row if its revision equals the expected revision (compare-and-swap). Unknown fields, which another version of the application
+    /// has stored in the value, are preserved.
+    /// </summary>
     /// <param name="key">The key.</param>
     /// <param name="expected">The revision that the row must have. With the default value, 0, the row must not exist.</param>
     /// <param name="value">The value, which must not be null.</param>
@@ -139,7 +142,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     public async ValueTask<Revision?> CompareAndSetAsync(
         TKey key, Revision expected, TValue value, RowLifetime lifetime = default, CancellationToken cancellationToken = default)
     {
-        // The unknown members come from the expected row, which the caller may have read on another node.
+        // Unknown fields are copied from the expected row. The caller may have read that row on another node, so catch up first if
+        // necessary.
         var sortKey = Codec.SortKeyOf(key);
         var state = expected > Revision ? await CurrentStateAsync(cancellationToken).ConfigureAwait(false) : Instance.State;
         var original = state.Items.Find(sortKey) is { } row && row.Revision == expected.Value ? row : null;
@@ -150,7 +154,9 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <summary>Removes a row.</summary>
     /// <param name="key">The key.</param>
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
-    /// <returns>True if the row existed, or was an ephemeral row that could still have been restored.</returns>
+    /// <returns>
+    /// True if the row existed. This includes an expired ephemeral row that would have been restored when its process reconnected.
+    /// </returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
     public async ValueTask<bool> RemoveAsync(TKey key, CancellationToken cancellationToken = default) =>
         await WriteAsync(Codec.Change(WriteKind.Remove, key), expected: null, cancellationToken).ConfigureAwait(false) > 0;
@@ -158,7 +164,10 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <inheritdoc cref="RemoveAsync"/>
     public ValueTask<bool> TryRemoveAsync(TKey key, CancellationToken cancellationToken = default) => RemoveAsync(key, cancellationToken);
 
-    /// <summary>Removes all rows atomically. The suspended ephemeral rows of a disconnected process still return with that process.</summary>
+    /// <summary>
+    /// Removes all rows atomically. Ephemeral rows that have expired because their process is disconnected are not affected, and are still
+    /// restored when that process reconnects.
+    /// </summary>
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
     /// <returns>A revision of the table that includes the removal.</returns>
     /// <inheritdoc cref="SetAsync" path="/exception"/>
@@ -168,7 +177,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         return Revision;
     }
 
-    /// <summary>Removes a row if it still has a revision.</summary>
+    /// <summary>Removes a row if its revision equals the expected revision.</summary>
     /// <param name="key">The key.</param>
     /// <param name="expected">The revision that the row must have. With the default value, 0, the row must not exist.</param>
     /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
@@ -187,22 +196,24 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
         await WriteAsync(Codec.Change(WriteKind.Touch, key, lifetime), expected: null, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <summary>
-    /// Watches the table. The feed delivers the latest change of each key after a checkpoint, in the order of revisions, and then waits for
-    /// more. It is not a history: several changes of one key may arrive as the last of them.
+    /// Watches the table. The feed delivers the latest change of each key after a checkpoint, in revision order, and then waits for more.
+    /// It is not a full history: if a key changes several times, only the last change may be delivered.
     /// </summary>
     /// <param name="after">
-    /// Where to resume. If the checkpoint is the default value, is too old, or is ahead of a restored backup, the feed starts with
-    /// <see cref="TableChangeKind.Reset"/> and all rows. A reader that falls too far behind also gets a reset.
+    /// The checkpoint to resume from. The feed starts with <see cref="TableChangeKind.Reset"/> and all rows if the checkpoint is the
+    /// default value, is too old, or is newer than the backup from which the table was restored. A reader that falls too far behind also
+    /// gets a reset.
     /// </param>
     /// <param name="cancellationToken">Stops the feed.</param>
-    /// <returns>The changes. The feed waits through outages.</returns>
+    /// <returns>The changes. During an outage, the feed waits instead of failing.</returns>
     /// <exception cref="CollectionClosedException">The table was closed or has failed, or the node is shutting down.</exception>
     public async IAsyncEnumerable<TableChange<TKey, TValue>> WatchAsync(
         TableCheckpoint after = default, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         ThrowIfDisposed();
 
-        // On a replica that lags, a checkpoint of another member would look like one from before a restore.
+        // Catch up first. A checkpoint from another member may be ahead of this replica, which would look like a restore from backup and
+        // cause an unnecessary reset.
         await When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
         await Instance.Barrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken).ConfigureAwait(false);
         await foreach (var (before, current) in WatchStatesAsync(cancellationToken).ConfigureAwait(false))
@@ -232,7 +243,7 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>Submits a transaction that is within the limits.</summary>
+    /// <summary>Submits a transaction. The caller must have checked its size limits.</summary>
     /// <inheritdoc cref="TableWriter.SubmitAsync" path="/summary"/>
     internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
         CommitAsync(proposal, timeout, _driver.Discarded, cancellationToken);

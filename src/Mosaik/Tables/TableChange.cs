@@ -14,7 +14,7 @@ public sealed class TableChange<TKey, TValue>
     public TableChangeKind Kind => _row?.Item.Kind ?? TableChangeKind.Reset;
 
     /// <summary>Gets the key that has changed. For a reset, it is the default value of the type.</summary>
-    public TKey Key => _row is null ? default! : _row.Key; // as documented
+    public TKey Key => _row is null ? default! : _row.Key; // a reset has no key
 
     /// <summary>Gets the new row, or null unless the kind is <see cref="TableChangeKind.Set"/>.</summary>
     public TableRow<TKey, TValue>? Row => Kind == TableChangeKind.Set ? _row : null;

@@ -12,6 +12,6 @@ public enum TableChangeKind
     /// <summary>A write removed the row.</summary>
     Removed = 2,
 
-    /// <summary>The row's time to live has passed, or its process has left.</summary>
+    /// <summary>The row's time to live has passed, or the process that owned the ephemeral row has left.</summary>
     Expired = 3,
 }

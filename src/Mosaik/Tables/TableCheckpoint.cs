@@ -11,7 +11,8 @@ namespace Mosaik.Collections;
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct TableCheckpoint
 {
-    // The layout of an extended checkpoint (docs/protocol/tables.md#change-feed). A version that does not know it resets the feed.
+    // An extended checkpoint packs ScanStart and Remaining into the high bits of the two revisions (docs/protocol/tables.md#change-feed).
+    // Older Mosaik versions do not understand those bits, and reset the feed.
     private const int RevisionBits = 44, RemainingBits = 14, LowLagBits = 19;
     private const ulong Extended = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, MaxRemaining = (1 << RemainingBits) - 1;
     private const ulong LowLag = (1 << LowLagBits) - 1, NoScan = (1 << 24) - 1;
@@ -38,19 +39,22 @@ public readonly record struct TableCheckpoint
         init => this = Parse(value);
     }
 
-    /// <summary>The epoch of the state that issued the checkpoint.</summary>
+    /// <summary>The id of the epoch (leader term) in which the checkpoint was issued.</summary>
     internal ulong Epoch { get; }
 
-    /// <summary>The revision of that state.</summary>
+    /// <summary>The table's revision when the checkpoint was issued.</summary>
     internal ulong Observed => IsExtended ? _observed & MaxRevision : _observed;
 
-    /// <summary>The revision up to which the reader has that state's changes.</summary>
+    /// <summary>The revision up to which changes have been delivered to the reader.</summary>
     internal ulong Delivered => IsExtended ? Math.Min(_delivered & MaxRevision, Observed) : _delivered;
 
-    /// <summary>The revision at the reset whose rows the reader is still receiving, or 0. The reader needs no earlier removal.</summary>
+    /// <summary>
+    /// If the reader is still receiving the full set of rows after a reset, the table's revision at that reset; otherwise, 0. The reader
+    /// does not need removals from before this revision.
+    /// </summary>
     internal ulong ScanStart => IsExtended && Lag < Math.Min(NoScan, Observed) ? Observed - Lag : 0;
 
-    /// <summary>How many changes of the next revision the reader still needs; 0 for all.</summary>
+    /// <summary>How many changes of the next revision have yet to be delivered. Zero means that the whole revision must be delivered.</summary>
     internal int Remaining => IsExtended ? (int)((_delivered >> RevisionBits) & MaxRemaining) : 0;
 
     private bool IsExtended => _observed >= Extended;
@@ -66,7 +70,7 @@ public readonly record struct TableCheckpoint
 
     /// <summary>Parses a <see cref="Token"/> without throwing.</summary>
     /// <param name="token">The text.</param>
-    /// <param name="checkpoint">The checkpoint, or the default value if the text is not one.</param>
+    /// <param name="checkpoint">The checkpoint, or the default value if parsing fails.</param>
     /// <returns>Whether the text is a checkpoint.</returns>
     public static bool TryParse([NotNullWhen(true)] string? token, out TableCheckpoint checkpoint)
     {

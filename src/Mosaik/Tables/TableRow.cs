@@ -14,23 +14,30 @@ public sealed class TableRow<TKey, TValue>
     private readonly ValueCodec<TValue> _values;
     private readonly bool _isPrivate;
 
-    // The row keeps what it has decoded, so that a scan which reads a property twice does not make every row hot.
+    // The decoded key and value. Without these fields, reading a property twice would count as two reads in the node's cache of decoded
+    // values, so a scan would mark every row as frequently used.
     private object? _key, _value;
 
-    // A caller that is likely to modify the value gets a private copy, which bypasses the node's cache.
+    // If isPrivate is true, the row decodes its own copy instead of using the node's shared cache, so the caller may modify the value.
     internal TableRow(TableItem item, ValueCodec<TValue> values, bool isPrivate) => (Item, _values, _isPrivate) = (item, values, isPrivate);
 
     /// <summary>Gets the key.</summary>
     public TKey Key => _key is TKey key ? key
         : Keep(ref _key, _isPrivate ? ValueForm<TKey>.Instance.Decode(Item.Part(0)) : StoredItems.Key<TKey>(Item, 0, _values.Cache));
 
-    /// <summary>Gets the value. Local reads share this object, so modify it only if it came from a transaction or from <c>GetAsync</c>.</summary>
-    /// <exception cref="CollectionDecodingException">This release cannot decode the value.</exception>
+    /// <summary>
+    /// Gets the value. Rows from synchronous reads share the value object with other readers on this node. Modify it only if the row came
+    /// from a transaction or from <c>GetAsync</c>.
+    /// </summary>
+    /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
     public TValue Value => _value is TValue known ? known
         : (_isPrivate ? _values.TryDecode(Item.Part(1), out var value) : StoredItems.TryGetValue(Item, 1, _values, out value)) ? Keep(ref _value, value)
         : throw _values.Undecodable(Item.Part(1), Key);
 
-    /// <summary>Gets the revision of the row's last write, for compare-and-swap. It is 0 for a write that its transaction has not committed yet.</summary>
+    /// <summary>
+    /// Gets the revision of the row's last write, for compare-and-swap. Inside a transaction, it is 0 for a row that the transaction has
+    /// written but not yet committed.
+    /// </summary>
     public Revision Revision => new(Item.Revision);
 
     /// <summary>Gets the time at which the row expires, or null if it has no time to live or is not committed yet.</summary>

@@ -25,7 +25,7 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     /// <summary>Gets the revision of the table.</summary>
     public Revision Revision => new(Checkpoint.Observed);
 
-    /// <summary>Gets the checkpoint from which the change feed continues this snapshot.</summary>
+    /// <summary>Gets a change feed checkpoint. Watching from this checkpoint delivers the changes made after the snapshot.</summary>
     public TableCheckpoint Checkpoint { get; }
 
     /// <summary>Finds the row of a key.</summary>
@@ -41,7 +41,7 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
 
     /// <summary>Returns the rows in a range of keys.</summary>
     /// <param name="from">The first key, inclusive.</param>
-    /// <param name="to">The end of the range, exclusive. The range is empty unless this key is after the first.</param>
+    /// <param name="to">The end of the range, exclusive. The range is empty unless this key is greater than <paramref name="from"/>.</param>
     /// <returns>The rows, in key order.</returns>
     public TableSnapshot<TKey, TValue> Range(TKey from, TKey to) => Slice(PositionOf(from), PositionOf(to));
 
@@ -62,10 +62,11 @@ public sealed class TableSnapshot<TKey, TValue> : IReadOnlyCollection<TableRow<T
     /// <summary>Returns the rows whose keys start with a prefix.</summary>
     /// <typeparam name="TPrefix">The type of the prefix.</typeparam>
     /// <param name="prefix">
-    /// For string and byte array keys, the start of the key. For tuple and record keys, the whole first member, or a tuple of the first members.
+    /// For string and byte array keys, the start of the key. For tuple and record keys, the complete value of the first field, or a tuple
+    /// of the leading fields.
     /// </param>
     /// <returns>The rows, in key order.</returns>
-    /// <exception cref="ArgumentException">The prefix does not have the types of the key's first members.</exception>
+    /// <exception cref="ArgumentException">The prefix's type does not match the key's leading fields.</exception>
     public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix)
     {
         var (from, to) = _codec.Order.RangeOf(prefix);

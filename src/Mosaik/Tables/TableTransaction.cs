@@ -5,8 +5,8 @@ using Mosaik.Tables.Protocol;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// One attempt of a transaction. Its reads see one state of the table and its own writes. It is valid only while the transaction's function
-/// runs, and is not thread-safe.
+/// One attempt of a transaction. Reads see a consistent snapshot of the table, plus the transaction's own writes. An instance is valid only
+/// while the transaction's function runs, and is not thread-safe.
 /// </summary>
 /// <typeparam name="TKey">The type of the keys.</typeparam>
 /// <typeparam name="TValue">The type of the values.</typeparam>
@@ -22,7 +22,7 @@ public sealed class TableTransaction<TKey, TValue>
     // The row that the transaction sees for each key that it has read or written.
     private readonly Dictionary<byte[], TableItem?> _known = new(KeyBytes.Comparer);
 
-    // The table with the first writes applied. Only a transaction that reads a range needs it.
+    // A copy-on-write view of the table that includes the transaction's first _overlaid writes. It is created only for range reads.
     private RowIndex? _overlay;
     private int _overlaid;
     private long _rowsRead, _bytes;
@@ -57,7 +57,10 @@ public sealed class TableTransaction<TKey, TValue>
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.StartingWith"/>
     public TableSnapshot<TKey, TValue> StartingWith<TPrefix>(TPrefix prefix) => Read(_codec.Order.RangeOf(prefix));
 
-    /// <summary>Adds or replaces a row. If the transaction has read the row, the value keeps the members that only another release knows.</summary>
+    /// <summary>
+    /// Adds or replaces a row. If the transaction has read the row, unknown fields that another version of the application has stored in
+    /// the value are preserved.
+    /// </summary>
     /// <param name="key">The key.</param>
     /// <param name="value">The value, which must not be null.</param>
     /// <param name="lifetime">When the row expires. By default it never does; <see cref="RowLifetime.Unchanged"/> keeps its time to live.</param>
@@ -73,7 +76,9 @@ public sealed class TableTransaction<TKey, TValue>
     /// <param name="key">The key.</param>
     public void Remove(TKey key) => Write(_codec.Change(WriteKind.Remove, key));
 
-    /// <summary>Ends the attempt. An attempt that has thrown keeps only its reads.</summary>
+    /// <summary>
+    /// Finishes the attempt and returns its proposal. If the function has thrown, the writes are dropped, and only the reads are validated.
+    /// </summary>
     internal Proposal Close(uint conflicts, bool hasFailed)
     {
         _isClosed = true;

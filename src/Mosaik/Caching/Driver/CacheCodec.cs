@@ -8,11 +8,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Caching.Driver;
 
-/// <summary>The stream codec of cache messages. Values are validated here, once and outside the lock, so that later reads cannot fail.</summary>
+/// <summary>
+/// Encodes and decodes cache messages. Received values are validated here, outside the cache's lock, so that deserializing them on a later
+/// read cannot fail.
+/// </summary>
 /// <param name="keys">The converter of the keys.</param>
-/// <param name="values">The codec of the values; null to treat all values as misses.</param>
-/// <param name="onUndecodable">Is called for a message with values that cannot be decoded.</param>
-/// <param name="onIncompatible">Is called with the conflict when a peer's keys or values would be misread.</param>
+/// <param name="values">The value codec, or null to discard all received values.</param>
+/// <param name="onUndecodable">Called when a message contains values that cannot be decoded.</param>
+/// <param name="onIncompatible">
+/// Called with a description of the conflict when a peer's key or value type is incompatible with the local type.
+/// </param>
 internal sealed class CacheCodec(PostcardConverter keys, ValueCodec? values, Action onUndecodable, Action<string> onIncompatible)
     : IDatumCodec<CacheMessage>, ILayoutFallback<CacheMessage>
 {
@@ -31,7 +36,10 @@ internal sealed class CacheCodec(PostcardConverter keys, ValueCodec? values, Act
         return true;
     }
 
-    /// <summary>A write of a peer with other types still invalidates the entry whose key has the same bytes, which at worst causes a miss.</summary>
+    /// <summary>
+    /// Returns the codec for a peer with incompatible types. That codec discards the peer's values, so each write by the peer only
+    /// invalidates the local entry with the same key bytes. At worst, this causes a cache miss.
+    /// </summary>
     public IDatumCodec<CacheMessage> CodecFor(string conflict)
     {
         onIncompatible(conflict);

@@ -64,7 +64,7 @@ internal sealed partial class CacheDriver
         return delivered.WaitAsync(cancellationToken);
     }
 
-    /// <summary>The entries that have a value on this node. Enumerating them does not count as reading them.</summary>
+    /// <summary>Enumerates this node's unexpired values. Enumeration does not affect sliding expiration or eviction.</summary>
     public IEnumerable<CacheEntry> Entries(bool evenIfClosed = false) =>
         _core.Table.Entries().Where(entry => (evenIfClosed || !_isClosed) && entry.IsLiveAt(_context.Now));
 
@@ -191,7 +191,10 @@ internal sealed partial class CacheDriver
         return entry.Value!; // a live entry has a value
     }
 
-    /// <summary>Runs under the lock after each call into the core. Continuations are scheduled, so they do not run under the lock.</summary>
+    /// <summary>
+    /// Completes finished calls and wakes the send loop. Call it under the lock after each call into <see cref="CacheCore"/>. The callers'
+    /// continuations are queued to the scheduler, so they do not run under the lock.
+    /// </summary>
     private void ProcessOutputs()
     {
         while (_core.Completed.TryDequeue(out var lookup))
@@ -205,7 +208,10 @@ internal sealed partial class CacheDriver
         _sendSignal.SetDeferred();
     }
 
-    /// <summary>A large write also waits for its chunks, in a separate queue so that it does not delay later writes.</summary>
+    /// <summary>
+    /// Completes the acknowledged writes. A large value is sent in chunks, so its write also waits until all chunks are acknowledged. Such
+    /// writes wait in a separate queue so that they do not delay later writes.
+    /// </summary>
     private void CompleteWrites()
     {
         while (_writes.TryPeek(out var write) && write.Number <= _core.Delivered)
@@ -227,7 +233,10 @@ internal sealed partial class CacheDriver
         delivered.TrySetResult();
     }
 
-    /// <summary>Loggers and meter listeners are the application's code, so they are called outside the lock.</summary>
+    /// <summary>
+    /// Reports the writes that completed without some peer's acknowledgement. Loggers and meter listeners run application code, so they are
+    /// called outside the lock.
+    /// </summary>
     private void ReportUnconfirmed()
     {
         (int Count, PeerId Peer) unconfirmed;

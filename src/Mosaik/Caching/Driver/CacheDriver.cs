@@ -15,10 +15,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Caching.Driver;
 
-/// <summary>Owns the core of one cache, and connects it to a broadcast and a clock.</summary>
+/// <summary>Runs one cache on this node: connects the protocol logic (<see cref="CacheCore"/>) to a broadcast channel and a timer.</summary>
 /// <remarks>
-/// Callers enter the core under a lock, so that a write is immediately visible to reads. A cache hit takes no lock. Lock order: the send
-/// lock, then the core lock.
+/// Callers invoke the core directly under <c>_lock</c>, so that a write is immediately visible to reads. A cache hit takes no lock. Acquire
+/// <c>_sendLock</c> before <c>_lock</c>.
 /// </remarks>
 internal sealed partial class CacheDriver : IAsyncDisposable
 {
@@ -73,7 +73,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     public string Name { get; }
 
-    /// <summary>The name of the cache's broadcast.</summary>
+    /// <summary>The name of the broadcast channel that carries the cache's messages.</summary>
     public string Channel { get; }
 
     public CacheOptions Options { get; }
@@ -102,10 +102,13 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether a peer's catalog entry says that it has opened this cache.</summary>
+    /// <summary>Whether a peer has this cache open, according to the discovery catalog.</summary>
     public bool IsOpenOn(PeerId peer) => _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Any(p => p.Id == peer);
 
-    /// <summary>Sends as many pending writes as the broadcast can buffer, and releases the broadcast before the first await.</summary>
+    /// <summary>
+    /// Sends as many pending writes as the broadcast can buffer, and closes the cache. The broadcast channel is released synchronously, so
+    /// the cache can be reopened immediately.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         _context.Discovery.Driver.Readiness.Remove(_readiness);
@@ -123,7 +126,10 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         await _loops.WhenEmptyAsync().ConfigureAwait(false);
     }
 
-    /// <summary>A cache that became warm while its node was isolated must still copy the entries of peers that it discovers later.</summary>
+    /// <summary>
+    /// Whether this node is still connecting to peers or copying their entries. This can be true for a warm cache: a node that became warm
+    /// while it was isolated must still copy the entries of peers that it discovers later.
+    /// </summary>
     private bool IsJoining()
     {
         var listed = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).Where(peer => peer != _context.LocalId).ToHashSet();
@@ -143,7 +149,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             return !_isClosed && _core.HasUnsentWrites;
     }
 
-    /// <summary>Closes the cache when any loop exits: after disposal, at node shutdown, or on an error.</summary>
+    /// <summary>Runs a background loop, and closes the cache when the loop exits because of disposal, node shutdown or an error.</summary>
     private async Task RunAsync(Func<Task> loop)
     {
         try
@@ -152,7 +158,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
         catch (ChannelClosedException)
         {
-            // The node has failed and reports that itself.
+            // The local node has failed. The node reports that failure, so the cache does not log it again.
         }
         catch (Exception e)
         {
@@ -174,7 +180,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
                 Assemble(message.From, message.Datum);
             lock (_lock)
             {
-                // A gap only means that messages may be lost. The write numbers show whether any were; a killed node usually loses none.
+                // A gap in the broadcast means that messages may have been lost, although a killed node usually loses none. The core
+                // detects actual losses from the write sequence numbers.
                 if (message.IsGap)
                     Disconnect(message.From);
                 else
@@ -186,7 +193,10 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    /// <summary>Validates a reassembled value outside the lock, as the codec does with all other values.</summary>
+    /// <summary>
+    /// Collects the chunks of a large value. The complete value is validated outside the lock, like the values that
+    /// <see cref="CacheCodec"/> decodes.
+    /// </summary>
     private void Assemble(PeerId from, CacheMessage message)
     {
         if (_chunks.Add(from, message) is not { } record)
@@ -211,7 +221,10 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    /// <summary>Requires the send lock, which keeps messages in order. Returns false if there is nothing to send.</summary>
+    /// <summary>
+    /// Starts sending the next message, or returns false if there is none. The caller must hold the send lock, which keeps messages in
+    /// order.
+    /// </summary>
     private bool TrySendNext(out Task sending)
     {
         CacheMessage? message;
@@ -269,7 +282,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         _context.Budget.Caches.Set(ref accounted, 0);
     }
 
-    /// <summary>Updates the core from the catalog: which members have left, and whether any listed peer has yet to connect.</summary>
+    /// <summary>Uses the discovery catalog to notify the core when members have left, and when all listed peers have connected.</summary>
     private void SyncWithCatalog()
     {
         var listed = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).ToHashSet();
@@ -278,8 +291,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         if (_core.HasFoundAllMembers || !listed.IsSubsetOf(_core.Members))
             return;
 
-        // Any peer that has the cache has already reported all other members. Without such a peer, wait for the seed nodes or discovery to
-        // respond.
+        // If the catalog lists a peer that has the cache, that peer has already reported all other members. Otherwise, wait until the seed
+        // nodes or peer discovery respond.
         var contacts = _context.Discovery.Driver.Contacts;
         var isSearching = contacts is { LooksForPeers: true, SinceFirstContact: null };
         if ((listed.Count > 0 ? TimeSpan.Zero : contacts.TimeLeft()) is { } left && (left == TimeSpan.Zero || !isSearching))
@@ -287,8 +300,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     }
 
     /// <summary>
-    /// The core sees progress only in whole messages. The node's failure detector also sees the bytes of a message that is still in transit,
-    /// such as a large value of a node that sends no chunks.
+    /// Prevents a member from timing out while a large message is in transit, such as a large value from an older node that does not
+    /// support chunks. The core sees only complete messages, but the node's failure detector also sees partial transfers.
     /// </summary>
     private void CheckQuietMembers()
     {

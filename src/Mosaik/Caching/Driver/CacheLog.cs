@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Caching.Driver;
 
-/// <summary>What caches log: event ids 51xx.</summary>
+/// <summary>The log messages of caches (event ids 51xx).</summary>
 internal static partial class CacheLog
 {
     [LoggerMessage(5100, LogLevel.Information,

@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Caching.Driver;
 
-/// <summary>The instruments <c>mosaik.collections.cache.*</c> of one cache.</summary>
+/// <summary>The <c>mosaik.collections.cache.*</c> metrics of one cache.</summary>
 internal sealed class CacheMetrics
 {
     private readonly GuardedGauge _size, _bytes, _members;
@@ -51,7 +51,7 @@ internal sealed class CacheMetrics
 
     public void Unconfirmed(int writes) => _unconfirmed.Add(writes, _labels);
 
-    /// <summary>Records the statistics of one tick. Not thread-safe.</summary>
+    /// <summary>Records the cache's statistics. Called once per timer tick, and not thread-safe.</summary>
     public void Record(int values, long bytes, int members, long evictions, int invalidated)
     {
         _size.Record(values, _labels);

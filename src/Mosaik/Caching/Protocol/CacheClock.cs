@@ -1,26 +1,26 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// A hybrid logical clock that orders writes, in units of 100 ns. It starts at the wall clock and jumps forward to any later clock that it
-/// receives. Connected nodes therefore agree to within the message latency, regardless of clock skew.
+/// A hybrid logical clock that orders writes, in units of 100 ns. It starts at the wall-clock time and jumps forward whenever a message
+/// carries a later timestamp. The clocks of connected nodes therefore differ by at most the message latency, regardless of clock skew.
 /// </summary>
-/// <param name="offset">The wall-clock ticks at monotonic time zero.</param>
+/// <param name="offset">The difference between the wall clock and the monotonic clock, in ticks.</param>
 internal sealed class CacheClock(long offset)
 {
-    /// <summary>The largest valid stamp: far beyond the year 9999, and far from an overflow.</summary>
+    /// <summary>The largest valid timestamp. It is well past the year 9999, but small enough to avoid arithmetic overflow.</summary>
     public const long MaxStamp = 1L << 62;
 
     private long _offset = offset;
     private long _last;
 
-    /// <summary>Returns the current time, which is not before any stamp that was issued or received.</summary>
+    /// <summary>Returns the current time, which is never earlier than any timestamp issued or received so far.</summary>
     public long Read(TimeSpan now) => _last = Math.Max(_last, now.Ticks + _offset);
 
-    /// <summary>Issues a stamp that is later than all previous stamps.</summary>
+    /// <summary>Issues a timestamp that is later than all previous timestamps.</summary>
     public long Next(TimeSpan now) => _last = Math.Max(_last + 1, now.Ticks + _offset);
 
-    /// <summary>Advances the clock to that of a received message.</summary>
-    /// <returns>The apparent transit time of the message.</returns>
+    /// <summary>Advances the clock to the timestamp of a received message, if that timestamp is later.</summary>
+    /// <returns>The estimated time that the message was in transit.</returns>
     public TimeSpan Observe(long clock, TimeSpan now)
     {
         _offset = Math.Max(_offset, clock - now.Ticks);

@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Caching.Protocol;
 
-/// <content>Handling of incoming messages.</content>
+/// <content>
+/// Handles incoming messages. A writer is one instance of the cache on a node, and numbers its writes sequentially. A write is announced
+/// once this node learns that it exists, and known once this node has applied or skipped it.
+/// </content>
 internal sealed partial class CacheCore
 {
     /// <summary>Processes a message from another node.</summary>
@@ -41,7 +44,7 @@ internal sealed partial class CacheCore
     {
         if (_writers.Find(id) is not { } writer)
         {
-            // Writes that are older than all local values cannot affect them, and need not be requested.
+            // Writes that predate all local values cannot have changed those values, so there is no need to request a resend.
             writer = _writers.Add(id);
             if (writes.Number > 0 && writes.Stamp < Table.EarliestStamp)
                 SkipWrites(writer, writes);
@@ -52,7 +55,10 @@ internal sealed partial class CacheCore
         return writer;
     }
 
-    /// <summary>Records the writes of a third writer. Ignores this node, and an unknown writer that is old enough to have been pruned.</summary>
+    /// <summary>
+    /// Records writes that a message reports for a writer other than its sender. Reports about this node are ignored. Old writes of an
+    /// unknown writer are also ignored, because that writer may already have been pruned.
+    /// </summary>
     private void RecordAnnouncedIndirectly(ulong id, WriteMark writes, long writtenAt, TimeSpan now)
     {
         if (id != _id && writes.Number > 0 && (_writers.Find(id) is not null || WriterSet.IsRecent(writtenAt, _clock.Read(now))))
@@ -69,7 +75,8 @@ internal sealed partial class CacheCore
         var localStatus = message.StatusOf(_id);
         _isHeartbeatDue |= sender.LastReceivedAt is null;
 
-        // After a long partition, the sender's resent values may be rejected for being older than tombstones that have expired here.
+        // After a long partition, this node may reject the sender's resent values, because they predate tombstones that have expired
+        // locally. Check again whether a full copy (refill) is needed.
         if (message.Clock - sender.Clock > TombstoneRetention)
             sender.IsRefillChecked = false;
         (sender.Node, sender.LastReceivedAt, sender.HasLeft, sender.ValueCount) = (node, _tick, false, message.ValueCount);
@@ -77,7 +84,8 @@ internal sealed partial class CacheCore
         if (!message.IsBrief || message.To != 0)
             sender.ReceivesFromUs = localStatus.IsReceiving;
 
-        // Either this node's messages are getting through, or the sender's replies may be queued behind the data that is arriving.
+        // The sender is making progress if it acknowledges new messages. Incoming data also counts as progress, because the sender's
+        // acknowledgements may be queued behind that data.
         if (localStatus.Known.Number > sender.Confirmed || message.Echo > sender.Echo || message.HasData)
             sender.ProgressAt = _tick;
         (sender.Confirmed, sender.Echo) = (Math.Max(sender.Confirmed, localStatus.Known.Number), Math.Max(sender.Echo, message.Echo));
@@ -153,7 +161,10 @@ internal sealed partial class CacheCore
         }
     }
 
-    /// <summary>Last write wins. A record with the same version only supplies a value that the local entry lacks.</summary>
+    /// <summary>
+    /// Applies a received record if it is newer than the local entry (last write wins). If the versions are equal, the record is applied
+    /// only if the local entry has no valid value.
+    /// </summary>
     private void Merge(CacheRecord record, Arrival arrival)
     {
         var (version, now) = (record.Version, arrival.Now);
@@ -161,7 +172,7 @@ internal sealed partial class CacheCore
             RecordAnnouncedIndirectly(version.Writer, new WriteMark(version.Number, arrival.Message.Clock), version.Stamp, now);
         var current = Table.Find(record.Key);
         var isLater = current is null || version.IsAfter(current.Version);
-        if (!isLater && (version != current!.Version || Table.CanServe(current, now))) // not null, or isLater would be true
+        if (!isLater && (version != current!.Version || Table.CanServe(current, now))) // if current were null, isLater would be true
             return;
 
         var key = current?.Key ?? record.Key;

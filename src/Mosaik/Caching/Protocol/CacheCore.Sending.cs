@@ -2,14 +2,18 @@ using Mosaik.Collections;
 
 namespace Mosaik.Caching.Protocol;
 
-/// <content>Outgoing messages. Nothing is encoded in advance: a message is built from the table when it can be sent.</content>
+/// <content>Builds outgoing messages. Messages are not queued: each is built from the current cache entries just before it is sent.</content>
 internal sealed partial class CacheCore
 {
-    /// <summary>The number of most recent writes that are resent with their values. Older writes only invalidate their keys.</summary>
+    /// <summary>
+    /// Only this many of the most recent writes are resent with their values. Older writes are resent as keys, which the receiver
+    /// invalidates.
+    /// </summary>
     private const int MaxResentValues = 1024;
 
     /// <summary>
-    /// An older value may predate writes that the receiver has dropped, so the receiver needs the sender's marks to accept it.
+    /// The maximum age of a value in a message that omits the sender's write watermarks (<see cref="CacheMessage.IsBrief"/>). An older
+    /// value may have been overwritten by a write that the receiver no longer stores. The receiver needs the watermarks to rule that out.
     /// </summary>
     private const long MaxBriefAge = 100 * TimeSpan.TicksPerMillisecond;
 
@@ -34,7 +38,10 @@ internal sealed partial class CacheCore
 
     private bool HasUnicast => _replyQueue.Count > 0 || _transfers.HasDue || _refillServer.Recipient is not null;
 
-    /// <summary>Queues a renewal for a sliding entry, after <see cref="CacheEntry.RecordRead"/> has returned true.</summary>
+    /// <summary>
+    /// Queues a renewal, which extends an entry's sliding expiration on the other nodes. Call it when <see cref="CacheEntry.RecordRead"/>
+    /// returns true.
+    /// </summary>
     public void QueueRenewal(CacheEntry entry, TimeSpan now)
     {
         if (entry.AnnouncedUsedAt >= now || _renewals.Count >= CacheSettings.MaxPending)
@@ -43,7 +50,7 @@ internal sealed partial class CacheCore
         _renewals.Enqueue(new CacheRenewal(entry.Key, entry.Version));
     }
 
-    /// <summary>The next message, or null if there is nothing to send.</summary>
+    /// <summary>Builds the next message, or returns null if there is nothing to send.</summary>
     public CacheMessage? TakeMessage(TimeSpan now)
     {
         if (!HasMessage)
@@ -59,7 +66,7 @@ internal sealed partial class CacheCore
             IsExtended = true,
         };
 
-        // Broadcasts and replies take turns, so that a burst of this node's writes does not delay the callers on other nodes.
+        // Alternate between broadcasts and replies, so that a burst of local writes does not delay the callers on other nodes.
         _prefersUnicast = HasBroadcast && !(_prefersUnicast && HasUnicast);
         var isHeartbeat = _prefersUnicast && _isHeartbeatDue;
         Writer? to = null;
@@ -75,7 +82,7 @@ internal sealed partial class CacheCore
         }
         else
         {
-            to = _replyQueue.TryDequeue(out var next) ? next : _refillServer.Recipient!; // nothing else is due
+            to = _replyQueue.TryDequeue(out var next) ? next : _refillServer.Recipient!; // without a queued reply, a refill page must be due
             (to.IsDue, to.HasUnacknowledged) = (false, false);
             AddAnswers(message, to, now);
             message.Page = _refillServer.TakeDue(to, now);
@@ -94,7 +101,10 @@ internal sealed partial class CacheCore
         return message;
     }
 
-    /// <summary>Whether the receiver may have to check the values of a message with <see cref="WriterSet.IsSenderUpToDate"/>.</summary>
+    /// <summary>
+    /// Whether a message must include the sender's write watermarks, because the receiver may have to validate its values with
+    /// <see cref="WriterSet.IsSenderUpToDate"/>.
+    /// </summary>
     private static bool NeedsMarks(CacheMessage message)
     {
         foreach (var record in message.Writes)
@@ -124,7 +134,8 @@ internal sealed partial class CacheCore
         _lookups.TakeDue(message.Questions);
         AddRequests(message);
 
-        // Asking in every message would make two nodes that wait for a third acknowledge each other endlessly.
+        // Do not request an acknowledgement in every message. Otherwise, two nodes that are both waiting for a third node would exchange
+        // acknowledgements endlessly.
         message.WantsReceipt = _asksForReceipts || (_receipts.AreAwaited && message.After != message.Before);
         (_isHeartbeatDue, _asksForReceipts) = (false, false);
     }
@@ -142,7 +153,9 @@ internal sealed partial class CacheCore
         }
     }
 
-    /// <summary>Adds the current entry for the key of each unsent write. The entry may come from a later write.</summary>
+    /// <summary>
+    /// Adds the unsent writes to a message. Each write carries its key's current entry, which may be newer than the write itself.
+    /// </summary>
     private void AddWrites(CacheMessage message, TimeSpan now)
     {
         _messageNumber = _messageNumber == int.MaxValue ? 1 : _messageNumber + 1;
@@ -158,7 +171,7 @@ internal sealed partial class CacheCore
             {
                 var hasValue = number > _log.HighestSent - MaxResentValues && Table.CanServe(entry, now);
 
-                // The record invalidates the old value immediately, and a large value follows in chunks.
+                // For a large value, send only the key and version now, which invalidates the old value. The new value follows in chunks.
                 if (hasValue && entry.Value?.Length > _settings.ChunkBytes && _writers.AreAllExtended)
                     hasValue = !_transfers.TryAdd(null, entry, write: isResend ? 0 : number);
                 record = hasValue ? CacheRecord.Of(entry, now) : new CacheRecord(key, entry.Version);
@@ -179,7 +192,8 @@ internal sealed partial class CacheCore
             CacheRecord? record = null;
             if (Table.Find(key) is { } entry && Table.CanServe(entry, now))
             {
-                // The asker repeats its question until the chunks have arrived.
+                // A large value is sent in chunks instead of in the response. The requesting node repeats its lookup until all chunks have
+                // arrived.
                 if (entry.Value?.Length > _settings.ChunkBytes && to.IsExtended
                     && (_transfers.Contains(to, entry.Version) || _transfers.TryAdd(to, entry, question: id)))
                 {

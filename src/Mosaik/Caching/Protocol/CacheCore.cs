@@ -6,12 +6,14 @@ namespace Mosaik.Caching.Protocol;
 
 /// <summary>The cache protocol on one node (docs/protocol/cache.md). It tolerates lost, delayed, duplicated and reordered messages.</summary>
 /// <remarks>
-/// Invariant: a value that is not marked as possibly stale is at least as new as every write of its key that the node reports as known. A
-/// receiver can therefore decide from the sender's known writes whether to trust the sender's values.
+/// <para>A writer is one instance of the cache on a node, and numbers its writes sequentially. Each node reports how many writes of each
+/// writer it knows, that is, has applied or skipped.</para> <para>Invariant: if a node knows a write, then any value that the node has for
+/// that key is either at least as new as the write, or marked as possibly stale. A receiver can therefore use the sender's report to decide
+/// whether to trust the sender's values.</para>
 /// </remarks>
 internal sealed partial class CacheCore
 {
-    /// <summary>How long a tombstone is kept unless it is evicted. By then the other nodes have usually received its write.</summary>
+    /// <summary>How long a tombstone is kept unless it is evicted. By then the other nodes have usually received the removal.</summary>
     private const long TombstoneRetention = 10 * TimeSpan.TicksPerSecond;
 
     private readonly ulong _id;
@@ -29,7 +31,7 @@ internal sealed partial class CacheCore
     /// <summary>Creates an empty cache.</summary>
     /// <param name="id">A new random writer id.</param>
     /// <param name="settings">The limits and timeouts.</param>
-    /// <param name="epoch">The wall-clock ticks at monotonic time zero.</param>
+    /// <param name="epoch">The difference between the wall clock and the monotonic clock, in ticks.</param>
     public CacheCore(ulong id, CacheSettings settings, long epoch)
     {
         (_id, _settings, _clock, _writers) = (id, settings, new CacheClock(epoch), new WriterSet(id));
@@ -42,7 +44,7 @@ internal sealed partial class CacheCore
         _refillServer = new RefillServer(settings, Table, _transfers);
     }
 
-    /// <summary>This node's id as a writer.</summary>
+    /// <summary>This node's writer id.</summary>
     public ulong Id => _id;
 
     public CacheTable Table { get; }
@@ -70,14 +72,14 @@ internal sealed partial class CacheCore
     /// <summary>The nodes that exchange messages with this node in both directions.</summary>
     public IEnumerable<PeerId> Members => _writers.All.Where(static w => w.IsMember).Select(static w => w.Node.GetValueOrDefault());
 
-    /// <summary>The members that are silent for longer than a heartbeat allows, or that make no progress while a call waits.</summary>
+    /// <summary>The members that have missed a heartbeat, or that are making no progress while a local call is waiting.</summary>
     public IEnumerable<PeerId> QuietMembers => _writers.All
         .Where(w => w.IsMember && (_tick - w.LastReceivedAt > CacheSettings.HeartbeatTicks || (IsWaiting && _tick > w.ProgressAt)))
         .Select(static w => w.Node.GetValueOrDefault());
 
     private bool IsWaiting => _receipts.AreAwaited || _lookups.IsAsking || !_transfers.IsIdle;
 
-    /// <summary>Reports a bulk transfer to or from a node, whose messages are therefore delayed and not lost.</summary>
+    /// <summary>Resets a node's timeouts during a bulk transfer to or from that node, because the transfer delays its messages.</summary>
     public void OnTransferring(PeerId node)
     {
         foreach (var writer in _writers.All)
@@ -88,13 +90,17 @@ internal sealed partial class CacheCore
     }
 
     /// <summary>Sets the value of a key, or removes the key if the value is null.</summary>
-    /// <returns>The number of the write.</returns>
-    /// <remarks>If <paramref name="isAwaited"/> is true, the caller waits until <see cref="Delivered"/> reaches that number.</remarks>
+    /// <returns>The sequence number of the write.</returns>
+    /// <remarks>
+    /// If <paramref name="isAwaited"/> is true, the caller waits until <see cref="Delivered"/> reaches the returned sequence number.
+    /// </remarks>
     public long Write(byte[] key, byte[]? value, Expiry expiry, TimeSpan now, bool isAwaited = false) =>
         Write(key, value, expiry, _clock.Next(now), now, isAwaited);
 
-    /// <summary>Removes all values whose keys match a <see cref="KeyMatch.Prefix">prefix</see>, also those that only other nodes have.</summary>
-    /// <returns>The number of the write, for which the caller waits.</returns>
+    /// <summary>
+    /// Removes all values whose keys match a <see cref="KeyMatch.Prefix">prefix</see>, including values that only other nodes have.
+    /// </summary>
+    /// <returns>The sequence number of the write. The caller waits until <see cref="Delivered"/> reaches it.</returns>
     public long RemoveByPrefix(byte[] prefix, TimeSpan now)
     {
         var version = new CacheVersion(_clock.Next(now), _id, _log.Written.Number + 1);
@@ -104,13 +110,13 @@ internal sealed partial class CacheCore
         return version.Number;
     }
 
-    /// <summary>Returns a node that may be running and has not acknowledged a delivered write, or null if all have.</summary>
+    /// <summary>Returns a node that has not acknowledged a completed write but may still be running, or null if there is no such node.</summary>
     public PeerId? FindUnconfirmed(long number) => _receipts.FindUnconfirmed(number)?.Node;
 
     /// <summary>Starts a lookup on the other nodes after a local miss.</summary>
     /// <param name="key">The key.</param>
     /// <param name="hasFactory">Whether this node runs a value factory if no node has the value.</param>
-    /// <param name="now">The time.</param>
+    /// <param name="now">The current time.</param>
     public Lookup StartLookup(byte[] key, bool hasFactory, TimeSpan now) => _lookups.Start(key, hasFactory, _tick, now);
 
     /// <summary>Stores the result of a value factory, unless the key was written in the meantime.</summary>
@@ -124,9 +130,9 @@ internal sealed partial class CacheCore
     /// <summary>Drops a lookup that has no more waiters, or whose value factory has failed.</summary>
     public void Abandon(Lookup lookup) => _lookups.Remove(lookup);
 
-    /// <summary>Records that all known peers are members, so that calls stop waiting for more.</summary>
-    /// <param name="hasFoundAllMembers">Whether no unknown peers are expected either.</param>
-    /// <param name="now">The time.</param>
+    /// <summary>Records that all peers discovered so far have connected, so that calls no longer wait for peers to connect.</summary>
+    /// <param name="hasFoundAllMembers">True if discovery is not expected to find further peers.</param>
+    /// <param name="now">The current time.</param>
     public void Settle(bool hasFoundAllMembers, TimeSpan now)
     {
         HasFoundAllMembers |= hasFoundAllMembers;
@@ -139,7 +145,7 @@ internal sealed partial class CacheCore
         Advance();
     }
 
-    /// <summary>Stops waiting for nodes that have left or disconnected, until their next message.</summary>
+    /// <summary>Stops waiting for nodes that have left or disconnected. A node becomes a member again with its next message.</summary>
     public void Disconnect(Func<PeerId, bool> isGone, bool hasLeft, TimeSpan now)
     {
         if (!_writers.Disconnect(isGone, hasLeft))
@@ -148,7 +154,7 @@ internal sealed partial class CacheCore
         Advance();
     }
 
-    /// <summary>The timer tick. Call it once per <see cref="CacheSettings.TickInterval"/>.</summary>
+    /// <summary>Handles timeouts, expiration and heartbeats. Call it once per <see cref="CacheSettings.TickInterval"/>.</summary>
     /// <returns>The number of values that were scheduled for invalidation because of missed writes.</returns>
     public int OnTick(TimeSpan now)
     {
@@ -202,7 +208,10 @@ internal sealed partial class CacheCore
         _log.Release(_receipts.Delivered);
     }
 
-    /// <summary>An invalidation leaves no tombstones, so older values are accepted afterwards only from nodes that know it.</summary>
+    /// <summary>
+    /// Removes the values that match the invalidations, without leaving tombstones. To keep those values from being restored, older values
+    /// are then accepted only from nodes that have also processed the invalidations.
+    /// </summary>
     private void Invalidate(List<CacheInvalidation> invalidations)
     {
         Table.DropAll(CacheInvalidation.MatcherOf(invalidations));
@@ -217,7 +226,7 @@ internal sealed partial class CacheCore
         _lookups.OnEntry(entry, now);
     }
 
-    /// <summary>Detects that a writer is silent, requests its missing writes, and eventually gives up on them.</summary>
+    /// <summary>Times out a silent writer and requests its missing writes. Skips the missing writes if they do not arrive in time.</summary>
     private void CheckWriter(Writer writer, long clock)
     {
         if (_tick - writer.LastReceivedAt > _settings.SilenceTicks)
@@ -225,14 +234,16 @@ internal sealed partial class CacheCore
         _isHeartbeatDue |= writer is { LastReceivedAt: not null, ReceivesFromUs: false };
         writer.WasResendRequested = false;
 
-        // The writer may be waiting for a later write that is still queued, and has to see that this node makes progress.
+        // Acknowledge the writes received so far. Otherwise, the writer could time out this node while it waits for the acknowledgement of
+        // a later write that is still queued.
         if (writer.HasUnacknowledged)
             ScheduleReply(writer);
         if (writer.Announced.Number <= writer.Known.Number)
             return;
 
-        // After a long partition, each direction of each link returns separately, and the writer resends only once requests reach it.
-        // Giving up early would make both sides invalidate all their older entries.
+        // After a long partition, the two directions of a connection can recover at different times, and the writer cannot resend until
+        // this node's requests reach it. Allow extra time, because skipping the writes would make both sides invalidate all their older
+        // entries.
         var isReconnecting = writer is { LastReceivedAt: not null, ReceivesFromUs: false } || (writer.Node is not null && clock - writer.Clock > TombstoneRetention);
         if (isReconnecting && writer.ReconnectingFor < CacheSettings.ReconnectTicks)
             writer.ReconnectingFor++;
@@ -244,7 +255,9 @@ internal sealed partial class CacheCore
             RequestResend(writer);
     }
 
-    /// <summary>Gives up on missing writes. Every value that is not newer than they are may be stale.</summary>
+    /// <summary>
+    /// Stops waiting for missing writes. Their keys are unknown, so all values up to their latest timestamp are marked as possibly stale.
+    /// </summary>
     private void SkipWrites(Writer writer, WriteMark writes)
     {
         MarkKnown(writer, writes);

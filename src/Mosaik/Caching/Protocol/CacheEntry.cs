@@ -3,8 +3,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// The local entry of a key. An entry without a value is a tombstone, which rejects older writes. It stands for a removal, or for a value
-/// that this node does not have.
+/// The local entry of a key. An entry without a value is a tombstone, which causes older writes to be rejected. A tombstone means that the
+/// key was removed, or that this node does not have the key's latest value.
 /// </summary>
 /// <remarks>Readers call <see cref="IsLiveAt"/> and <see cref="RecordRead"/> without a lock. A race only undercounts the reads.</remarks>
 internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value) : IIntrusiveNode<CacheEntry>
@@ -29,7 +29,7 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
     /// <summary>The time of the last write or read on any node. Maintained only with a sliding expiration.</summary>
     public TimeSpan UsedAt { get; set; }
 
-    /// <summary>The last use that the other nodes know of.</summary>
+    /// <summary>The latest value of <see cref="UsedAt"/> that was sent to or received from the other nodes.</summary>
     public TimeSpan AnnouncedUsedAt { get; set; }
 
     /// <summary>Whether a missed write may have changed the key.</summary>
@@ -38,7 +38,7 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
     /// <summary>The CLOCK counter: how many more eviction passes the entry survives.</summary>
     public byte Uses { get; set; }
 
-    /// <summary>The number of the last message that included this entry as a write.</summary>
+    /// <summary>The number of the last outgoing message that included this entry. It prevents duplicates within one message.</summary>
     public int SentIn { get; set; }
 
     public CacheEntry? Previous { get; set; }
@@ -50,7 +50,10 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
     public bool IsLiveAt(TimeSpan now) => value is not null && now < ExpiresAt && (Sliding == TimeSpan.Zero || now - UsedAt < Sliding);
 
     /// <summary>Counts a read.</summary>
-    /// <returns>Whether to send a renewal, which is due at most four times per sliding lifetime.</returns>
+    /// <returns>
+    /// Whether the other nodes must be notified of the read, so that they extend the sliding expiration. This happens at most four times
+    /// per sliding expiration period.
+    /// </returns>
     public bool RecordRead(TimeSpan now)
     {
         if (Uses < MaxUses)

@@ -5,34 +5,39 @@ using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Caching.Protocol;
 
-/// <summary>How a write names the entries that it changes.</summary>
+/// <summary>Specifies which keys a write applies to.</summary>
 internal enum KeyMatch : byte
 {
-    /// <summary>By the whole key.</summary>
+    /// <summary>Matches one key by its full bytes.</summary>
     Exact,
 
-    /// <summary>By the digest of a long key.</summary>
+    /// <summary>Matches one long key by its hash.</summary>
     Digest,
 
-    /// <summary>By the first UTF-8 bytes of string keys. The empty prefix matches the keys of every type.</summary>
+    /// <summary>
+    /// Matches the string keys that start with a UTF-8 prefix. An empty prefix matches all keys, even if they are not strings.
+    /// </summary>
     Prefix,
 }
 
-/// <summary>A write that removes the older values whose keys match a digest or a prefix.</summary>
+/// <summary>A write that removes all older values whose keys match a digest (hash) or a prefix.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheInvalidation(KeyMatch Match, byte[] Pattern, CacheVersion Version)
 {
     /// <summary>Keys up to this length are never replaced by a digest.</summary>
     public const int MaxShortKeyBytes = 64;
 
-    /// <summary>The number of invalidations in one message. It is large because each such message costs its receiver one scan of the table.</summary>
+    /// <summary>
+    /// The maximum number of invalidations in one message. It is large because the receiver scans all its entries once for each such
+    /// message.
+    /// </summary>
     public const int MaxPerMessage = 4096;
 
     private const int DigestBytes = 16;
 
     public static byte[] DigestOf(ReadOnlySpan<byte> key) => SHA256.HashData(key)[..DigestBytes];
 
-    /// <summary>Returns a predicate for the entries that any of the invalidations removes.</summary>
+    /// <summary>Returns a predicate that tests whether an entry is removed by at least one of the invalidations.</summary>
     public static Predicate<CacheEntry> MatcherOf(List<CacheInvalidation> invalidations)
     {
         var prefixes = invalidations.FindAll(static i => i.Match == KeyMatch.Prefix);
@@ -56,6 +61,6 @@ internal readonly record struct CacheInvalidation(KeyMatch Match, byte[] Pattern
         };
     }
 
-    /// <summary>Skips the varint length with which an encoded string starts.</summary>
+    /// <summary>Returns the UTF-8 bytes of an encoded string, without its varint length prefix.</summary>
     private static ReadOnlySpan<byte> TextOf(ReadOnlySpan<byte> key) => key[(key.IndexOfAnyInRange((byte)0, (byte)0x7F) + 1)..];
 }

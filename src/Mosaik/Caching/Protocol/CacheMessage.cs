@@ -4,15 +4,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// The single message type of the cache protocol, sent to all nodes or to one. Its values and its write marks describe the sender at the
-/// same instant.
+/// The only message type of the cache protocol, which is either broadcast or sent to one node. A writer is one instance of the cache on a
+/// node, and a watermark (<see cref="WriteMark"/>) is a position in a writer's sequence of writes. All values and watermarks in a message
+/// are captured at the same instant.
 /// </summary>
 internal sealed class CacheMessage
 {
     /// <summary>The sender's writer id.</summary>
     public ulong From { get; init; }
 
-    /// <summary>The sender's <see cref="CacheClock"/>. No stamp in the message is later.</summary>
+    /// <summary>
+    /// The send time on the sender's <see cref="CacheClock"/>. All other timestamps in the message are at or before this time.
+    /// </summary>
     public long Clock { get; init; }
 
     /// <summary>The number of valid values that the sender has.</summary>
@@ -21,13 +24,13 @@ internal sealed class CacheMessage
     /// <summary>Whether the sender requests an acknowledgement.</summary>
     public bool WantsReceipt { get; set; }
 
-    /// <summary>The sender's writes that it can no longer resend.</summary>
+    /// <summary>The watermark up to which the sender has discarded its writes and can no longer resend them.</summary>
     public WriteMark Lost { get; set; }
 
-    /// <summary>The sender's writes before this message.</summary>
+    /// <summary>The sender's watermark before the writes in this message.</summary>
     public WriteMark Before { get; set; }
 
-    /// <summary>The sender's writes up to and including this message.</summary>
+    /// <summary>The sender's watermark after the writes in this message.</summary>
     public WriteMark After { get; set; }
 
     public List<WriterStatus> Writers { get; } = [];
@@ -46,33 +49,42 @@ internal sealed class CacheMessage
 
     public CachePage? Page { get; set; }
 
-    /// <summary>Whether the message has the properties below. Nodes of the first releases neither send nor read them.</summary>
+    /// <summary>
+    /// Whether the message uses the protocol extension, which consists of the properties below. Early Mosaik releases do not support the
+    /// extension.
+    /// </summary>
     public bool IsExtended { get; set; }
 
-    /// <summary>The writer that the message is for, or 0 if it is for all.</summary>
+    /// <summary>The recipient's writer id, or 0 for a broadcast.</summary>
     public ulong To { get; set; }
 
-    /// <summary>The node of <see cref="To"/>. It is not encoded.</summary>
+    /// <summary>The recipient's peer id. It is used for routing and is not serialized.</summary>
     public PeerId? Recipient { get; set; }
 
-    /// <summary>The clock of the latest message that the sender has received from <see cref="To"/>.</summary>
+    /// <summary>The send time of the latest message that the sender has received from the recipient. It acknowledges that message.</summary>
     public long Echo { get; set; }
 
-    /// <summary>Whether <see cref="Writers"/> lists at most the recipient, so that the size does not depend on the number of nodes.</summary>
+    /// <summary>
+    /// Whether <see cref="Writers"/> omits all writers except the recipient, which keeps the message size independent of the number of
+    /// nodes.
+    /// </summary>
     public bool IsBrief { get; set; }
 
     /// <summary>Whether the sender has large values to send.</summary>
     public bool IsTransferring { get; set; }
 
-    /// <summary>Writes that match keys by digest or prefix. A message has either these or <see cref="Writes"/>.</summary>
+    /// <summary>Removals that match keys by digest or prefix. A message never contains both invalidations and <see cref="Writes"/>.</summary>
     public List<CacheInvalidation> Invalidations { get; } = [];
 
     public CacheChunk? Chunk { get; set; }
 
-    /// <summary>The record that <see cref="Chunk"/> has completed, once it is reassembled and validated. It is not encoded.</summary>
+    /// <summary>
+    /// The reassembled and validated record, if <see cref="Chunk"/> was the last chunk of its value. The receiver sets this property; it is
+    /// not serialized.
+    /// </summary>
     public CacheRecord? Assembled { get; set; }
 
-    /// <summary>Whether it is more than a heartbeat or an acknowledgement.</summary>
+    /// <summary>Whether the message carries data, as opposed to only a heartbeat or an acknowledgement.</summary>
     public bool HasData => After != Before || Chunk is not null || Page is not null || Answers.Count > 0;
 
     /// <summary>Returns the status that the message reports for a writer, or the default if it reports none.</summary>
@@ -88,13 +100,16 @@ internal sealed class CacheMessage
     }
 }
 
-/// <summary>The sender's view of another writer: which of its writes the sender knows, and whether the sender receives its messages.</summary>
+/// <summary>
+/// The sender's view of another writer: the watermark up to which the sender has processed that writer's writes, and whether the sender is
+/// receiving messages from that writer.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct WriterStatus(ulong Id, WriteMark Known, bool IsReceiving);
 
-/// <summary>A cache entry in a message. Its times are relative to the message's clock.</summary>
+/// <summary>A cache entry in a message. Its durations are relative to the message's send time.</summary>
 /// <param name="Key">The key.</param>
-/// <param name="Version">The key's last write.</param>
+/// <param name="Version">The version of the latest write to the key.</param>
 /// <param name="Value">The value, or null if it was removed or is not included.</param>
 /// <param name="Lifetime">The remaining time to live.</param>
 /// <param name="Sliding">The sliding expiration, or zero for none.</param>
@@ -117,22 +132,33 @@ internal readonly record struct CacheRecord(
     }
 }
 
-/// <summary>A record whose value is the part at <paramref name="Offset"/> of a value of <paramref name="Length"/> bytes.</summary>
+/// <summary>
+/// One chunk of a large value. <paramref name="Record"/> holds the bytes that start at <paramref name="Offset"/>, and
+/// <paramref name="Length"/> is the size of the whole value.
+/// </summary>
 internal sealed record CacheChunk(CacheRecord Record, int Offset, int Length);
 
 /// <summary>Extends the sliding expiration of an entry. It is not a write, so it cannot restore a removed entry.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheRenewal(byte[] Key, CacheVersion Version);
 
-/// <summary>The wire form of a <see cref="Lookup"/>.</summary>
+/// <summary>
+/// Asks the other nodes for the value of a key (a "question" in docs/protocol/cache.md). See <see cref="Lookup"/> for the fields.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheQuestion(long Id, byte[] Key, long Claim);
 
-/// <summary>The reply to a question: the value if the sender has it, and whether the sender has priority to compute it.</summary>
+/// <summary>
+/// The response to a lookup request. <c>Record</c> holds the value if the responder has it. <c>IsBusy</c> means that the responder is
+/// computing the value, or has priority to compute it.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheAnswer(ulong To, long Id, bool IsBusy, CacheRecord? Record);
 
-/// <summary>Asks one writer for refill page <c>Number</c>, or to resend its writes after write <c>Number</c>.</summary>
+/// <summary>
+/// A request to one writer. If <c>IsForPage</c> is true, it requests page <c>Number</c> of a <see cref="Refill"/>. Otherwise, it requests a
+/// resend of the writes after sequence number <c>Number</c>.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CacheRequest(ulong To, bool IsForPage, long Number);
 

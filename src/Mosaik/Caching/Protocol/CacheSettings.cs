@@ -6,13 +6,15 @@ namespace Mosaik.Caching.Protocol;
 /// </remarks>
 internal sealed record CacheSettings
 {
-    /// <summary>The largest encoded key.</summary>
+    /// <summary>The maximum size of an encoded key.</summary>
     public const int MaxKeyBytes = 16 * 1024;
 
-    /// <summary>The largest encoded value, regardless of the memory limit.</summary>
+    /// <summary>The maximum size of an encoded value, regardless of the memory limit.</summary>
     public const int MaxValueBytes = 16 * 1024 * 1024;
 
-    /// <summary>The limit on pending lookups, and on queued answers or renewals.</summary>
+    /// <summary>
+    /// The maximum number of pending lookups. The same limit applies to queued lookup responses and to queued expiration renewals.
+    /// </summary>
     public const int MaxPending = 65_536;
 
     public const int HeartbeatTicks = 4;
@@ -20,10 +22,13 @@ internal sealed record CacheSettings
     /// <summary>How long a new node looks for members before it assumes that it has found them all.</summary>
     public const int DiscoveryTicks = 20;
 
-    /// <summary>How much longer a node waits for the missed writes of a writer from which it was partitioned. It covers one dial that times out.</summary>
+    /// <summary>
+    /// The additional time that a node waits for missed writes after a network partition. It is long enough for one connection attempt to
+    /// time out.
+    /// </summary>
     public const int ReconnectTicks = 48;
 
-    /// <summary>After this time a node is considered warm, even if its copy is incomplete.</summary>
+    /// <summary>The time after which a new node is considered warm, even if it has not finished copying the other nodes' entries.</summary>
     public const int WarmupTicks = 240;
 
     /// <summary>How often <see cref="CacheCore.OnTick"/> is called.</summary>
@@ -46,16 +51,16 @@ internal sealed record CacheSettings
     /// <summary>The number of local writes that are kept for resending.</summary>
     public int LoggedWrites { get; init; } = 65_536;
 
-    /// <summary>The target size of a message. Its last entry may exceed it.</summary>
+    /// <summary>The target size of a message. The last entry that is added may take the message over this size.</summary>
     public int MessageBytes { get; init; } = 32 * 1024;
 
-    /// <summary>Larger values are sent in chunks of this size.</summary>
+    /// <summary>The chunk size. Values above this size are split into chunks.</summary>
     public int ChunkBytes { get; init; } = 64 * 1024;
 
     /// <summary>How long to wait for a silent node or for missing writes.</summary>
     public int SilenceTicks => ResponseTicks + (2 * HeartbeatTicks);
 
-    /// <summary>The limit on an entry's key and value together.</summary>
+    /// <summary>The maximum combined size of an entry's key and value.</summary>
     public int MaxEntryBytes => (int)Math.Min(MaxValueBytes, MaxBytes / 4);
 
     public static int ToTimerTicks(TimeSpan time) => (int)Math.Ceiling(time / TickInterval);

@@ -6,9 +6,9 @@ using Mosaik.Waiting;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// The size-limited entries of one node, with generalized CLOCK eviction: the oldest entry in the queue is evicted unless it was read, in
-/// which case its use count is decremented and it moves to the back. A read therefore changes no data structure. Tombstones have their own
-/// queue, and displace values only up to a small share of the limit.
+/// Stores one node's cache entries within a memory limit, using generalized CLOCK eviction. The oldest entry in the queue is evicted if its
+/// use count is zero. Otherwise, the count is decremented and the entry moves to the back. A read only increments the count, so it does not
+/// modify the queue. Tombstones have a separate queue, and are evicted before values once they exceed a small share of the limit.
 /// </summary>
 /// <remarks><see cref="Find"/> and <see cref="Entries"/> are thread-safe. Calls to other methods must be serialized.</remarks>
 internal sealed class CacheTable
@@ -35,21 +35,21 @@ internal sealed class CacheTable
     /// <summary>The number of entries with a value, including expired entries that are not swept yet.</summary>
     public int ValueCount { get; private set; }
 
-    /// <summary>The number of values that are not marked as possibly stale. A copy from this node would contain these.</summary>
+    /// <summary>The number of values that are not marked as possibly stale. Other nodes can copy only these values.</summary>
     public int ValidValues { get; private set; }
 
     /// <summary>The total number of live values evicted.</summary>
     public long Evictions { get; private set; }
 
-    /// <summary>A lower bound on the stamps of the values that are not marked as possibly stale.</summary>
+    /// <summary>A lower bound on the timestamps of the values that are not marked as possibly stale.</summary>
     public long EarliestStamp { get; private set; } = long.MaxValue;
 
     public CacheEntry? Find(ReadOnlySpan<byte> key) => _bySpan.TryGetValue(key, out var entry) ? entry : null;
 
-    /// <summary>Whether an entry has a live, trusted value that may be sent to other nodes.</summary>
+    /// <summary>Whether an entry may be sent to other nodes: it has an unexpired value that no missed write can have changed.</summary>
     public bool CanServe(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.MayBeStale && entry.Version.Stamp > _staleUpTo;
 
-    /// <summary>Sets the memory that the node can spare for this cache, and evicts the entries above it.</summary>
+    /// <summary>Sets how much memory the node can spare for this cache, and evicts entries until the table fits.</summary>
     public void Limit(long bytes, TimeSpan now)
     {
         _limit = Math.Min(bytes, _maxBytes);
@@ -73,7 +73,8 @@ internal sealed class CacheTable
     }
 
     /// <summary>
-    /// Records that writes up to a stamp were missed. Any message can cause this, so the scan is deferred to <see cref="ExpireStale"/>.
+    /// Records that this node has missed writes up to a timestamp. This can happen for every received message, so the expensive scan for
+    /// affected values is deferred to <see cref="ExpireStale"/>.
     /// </summary>
     public void MarkStaleUpTo(long stamp)
     {
@@ -82,7 +83,8 @@ internal sealed class CacheTable
     }
 
     /// <summary>
-    /// Marks the values that newly missed writes may have changed, and spreads their expiration evenly over <paramref name="within"/>.
+    /// Marks values as possibly stale if a missed write may have changed them, and spreads their expiration times evenly over the period
+    /// <paramref name="within"/>.
     /// </summary>
     /// <returns>The number of values marked.</returns>
     public int ExpireStale(TimeSpan now, TimeSpan within)
@@ -104,7 +106,9 @@ internal sealed class CacheTable
         return count;
     }
 
-    /// <summary>Frees the expired values in the next part of the queue, and drops tombstones older than <paramref name="keptFrom"/>.</summary>
+    /// <summary>
+    /// Scans the next batch of values and frees the expired ones. Also drops the tombstones older than <paramref name="keptFrom"/>.
+    /// </summary>
     public void Sweep(TimeSpan now, long keptFrom)
     {
         while (_tombstones.First is { } tombstone && tombstone.Version.Stamp < keptFrom)

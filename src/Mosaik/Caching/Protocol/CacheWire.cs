@@ -27,7 +27,8 @@ internal static class CacheWire
             output.Number(message.ValueCount);
             output.Flag(message.WantsReceipt);
 
-            // A node that cannot read invalidations sees these writes as lost, so it treats the entries that they may cover as stale.
+            // Older nodes cannot read invalidations, so the base fields report these writes as lost. An older node then treats all entries
+            // that the writes may have changed as stale. The actual watermarks are sent in the extension fields.
             var hasInvalidations = message.Invalidations.Count > 0;
             output.Mark(hasInvalidations ? message.After : message.Lost);
             output.Mark(hasInvalidations ? message.After : message.Before);
@@ -86,9 +87,12 @@ internal static class CacheWire
 
     /// <summary>Decodes a message. Trailing bytes are ignored, for forward compatibility.</summary>
     /// <param name="bytes">The received bytes.</param>
-    /// <param name="values">The codec of the values. A record is read without its value if the codec rejects that value, or is null.</param>
+    /// <param name="values">
+    /// The codec that validates values. A value that fails validation is omitted from its record. If the codec is null, all values are
+    /// omitted.
+    /// </param>
     /// <param name="message">The message.</param>
-    /// <param name="rejectedValues">The number of records that were read without their value for that reason.</param>
+    /// <param name="rejectedValues">The number of values that were omitted.</param>
     public static bool TryDecode(ReadOnlySpan<byte> bytes, ValueCodec? values, [NotNullWhen(true)] out CacheMessage? message, out int rejectedValues)
     {
         var input = new Input(bytes, values);
@@ -172,7 +176,8 @@ internal static class CacheWire
     }
 
     /// <summary>
-    /// Writes the fields of a message. A stamp is encoded as its age, which is compact and cannot express a time after the message's clock.
+    /// Writes the fields of a message. A timestamp is encoded as its age at the message's send time. This is compact, and rules out
+    /// timestamps later than the send time.
     /// </summary>
     private ref struct Output(long clock) : IDisposable
     {
@@ -228,7 +233,9 @@ internal static class CacheWire
         }
     }
 
-    /// <summary>Reads the fields of a message. After the first error, reads return defaults and lists stop.</summary>
+    /// <summary>
+    /// Reads the fields of a message. After the first error, all reads return default values and no further list items are read.
+    /// </summary>
     private ref struct Input(ReadOnlySpan<byte> bytes, ValueCodec? values)
     {
         private PostcardReader _reader = new(bytes);

@@ -3,17 +3,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Reassembles the large values of <see cref="Transfers"/>. It holds at most one value for each node. A value that lacks a chunk is discarded,
-/// which costs a lookup when its key is read.
+/// Reassembles large values from the chunks that <see cref="Transfers"/> sends. It buffers at most one value per sender. If a chunk is
+/// lost, the value is discarded, and the next read of its key fetches it from the other nodes.
 /// </summary>
-/// <param name="self">This node's id as a writer.</param>
-/// <param name="maxValueBytes">Larger values are ignored.</param>
+/// <param name="self">The id of the local cache instance. Messages addressed to other ids are ignored.</param>
+/// <param name="maxValueBytes">The maximum size of a value. Larger values are ignored.</param>
 internal sealed class ChunkAssembler(ulong self, int maxValueBytes)
 {
     private readonly Dictionary<PeerId, (CacheVersion Version, byte[] Value, int Filled)> _partial = [];
 
     /// <summary>Adds the chunk of a message, if it has one.</summary>
-    /// <returns>The whole record if this was its last chunk.</returns>
+    /// <returns>The complete record if the message contained the last chunk; otherwise, null.</returns>
     public CacheRecord? Add(PeerId from, CacheMessage message)
     {
         if (message.To != 0 && message.To != self)
@@ -37,6 +37,6 @@ internal sealed class ChunkAssembler(ulong self, int maxValueBytes)
         return null;
     }
 
-    /// <summary>Frees the incomplete value of a node.</summary>
+    /// <summary>Discards the partially received value from a node.</summary>
     public void Discard(PeerId from) => _partial.Remove(from);
 }

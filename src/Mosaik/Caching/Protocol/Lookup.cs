@@ -1,9 +1,12 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>A query to the other nodes after a local miss. Concurrent callers for the same key share it.</summary>
-/// <param name="id">The id that answers refer to.</param>
+/// <param name="id">The id that matches responses to this lookup.</param>
 /// <param name="key">The key.</param>
-/// <param name="claim">The stamp of this node's request to compute the value if no node has it, or 0 for a plain read.</param>
+/// <param name="claim">
+/// The timestamp at which this node claimed the right to compute the value if no node has it. Among competing nodes, the earliest claim
+/// wins. It is 0 for a read without a value factory.
+/// </param>
 /// <param name="tick">The timer tick at which the lookup started.</param>
 internal sealed class Lookup(long id, byte[] key, long claim, long tick)
 {
@@ -17,29 +20,32 @@ internal sealed class Lookup(long id, byte[] key, long claim, long tick)
 
     public LookupState State { get; set; }
 
-    /// <summary>The entry, once it is <see cref="LookupState.Found"/>.</summary>
+    /// <summary>The entry that was found, if the state is <see cref="LookupState.Found"/>.</summary>
     public CacheEntry? Entry { get; set; }
 
-    /// <summary>The stamp at which the value factory started. The value gets this stamp, so that later writes win.</summary>
+    /// <summary>
+    /// The time at which the value factory started, on the <see cref="CacheClock"/>. The computed value is stored with this timestamp, so
+    /// any write made during the computation overrides it.
+    /// </summary>
     public long ComputingSince { get; set; }
 
-    /// <summary>The members that replied that they neither have the value nor will compute it.</summary>
+    /// <summary>The members that responded that they do not have the value and will not compute it.</summary>
     public List<ulong> Declined { get; } = [];
 
-    /// <summary>The members that replied in this round that they are computing the value or have an earlier claim.</summary>
+    /// <summary>The members that are computing the value or have an earlier claim, according to their responses in the current round.</summary>
     public List<ulong> Busy { get; } = [];
 
-    /// <summary>The timer tick at which this round started.</summary>
+    /// <summary>The timer tick at which the current round of requests started. A round lasts for one response timeout.</summary>
     public long RoundStartedAt { get; set; } = tick;
 
-    /// <summary>Whether the question waits to be sent.</summary>
+    /// <summary>Whether the lookup request is in the send queue.</summary>
     public bool IsDue { get; set; }
 }
 
 /// <summary>The state of a <see cref="Lookup"/>.</summary>
 internal enum LookupState
 {
-    /// <summary>Answers are awaited.</summary>
+    /// <summary>The lookup is waiting for responses.</summary>
     Asking,
 
     /// <summary>A value was found.</summary>

@@ -4,8 +4,9 @@ using Mosaik.Collections.Protocol;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// This node's pending lookups. The Ricart-Agrawala algorithm selects the node that runs the value factory: a node proceeds once all
-/// members have declined, and a member does not decline while it is computing the value or has an earlier claim.
+/// This node's pending lookups, which query the other members after a local cache miss. The Ricart-Agrawala algorithm selects the one node
+/// that runs the value factory. A node that wants to compute a value sends a timestamped claim, and proceeds once all members have declined
+/// to compute it. A member responds "busy" instead if it is computing the value or has an earlier claim.
 /// </summary>
 /// <remarks>Enumeration is deterministic, because dictionaries enumerate in slot order, which does not depend on hash codes.</remarks>
 internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet writers, CacheClock clock)
@@ -16,11 +17,12 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     private readonly Queue<Lookup> _due = [];
     private long _lastId;
 
-    /// <summary>The lookups that have left <see cref="LookupState.Asking"/>. The driver drains this queue.</summary>
+    /// <summary>The lookups that are no longer waiting for responses. The driver drains this queue.</summary>
     public Queue<Lookup> Completed { get; } = [];
 
     /// <summary>
-    /// Whether this node has connected to the members that it expects. Until then, a lookup cannot conclude that no node has the value.
+    /// Whether this node has connected to the peers discovered so far, or has timed out. Until then, a lookup cannot conclude that no node
+    /// has the value.
     /// </summary>
     public bool IsSettled { get; set; }
 
@@ -58,7 +60,9 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         claim != 0 && _claims.TryGetValue(key, out var own)
         && (own.State == LookupState.Computing || (own.Claim != claim ? own.Claim < claim : self < claimant));
 
-    /// <summary>Completes or supersedes the lookups for the key of a new entry.</summary>
+    /// <summary>
+    /// Handles a new entry: completes the lookups that wait for its key, or marks a running computation for that key as superseded.
+    /// </summary>
     public void OnEntry(CacheEntry entry, TimeSpan now)
     {
         if (_reads.Count > 0 && _reads.TryGetValue(entry.Key, out var read) && entry.IsLiveAt(now))
@@ -71,7 +75,10 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
             CompleteWithEntry(claim, entry);
     }
 
-    /// <summary>Supersedes the computations that missed writes up to <paramref name="stamp"/> may affect, whatever their keys.</summary>
+    /// <summary>
+    /// Handles missed writes up to <paramref name="stamp"/>. Their keys are unknown, so all computations that had started by then are
+    /// marked as superseded.
+    /// </summary>
     public void OnMissed(long stamp)
     {
         foreach (var claim in _claims.Values)
@@ -81,7 +88,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         }
     }
 
-    /// <summary>Records an answer that did not supply a value.</summary>
+    /// <summary>Records a response that did not contain a value.</summary>
     public void OnAnswer(ulong from, long id, bool isBusy, TimeSpan now)
     {
         if (!_asking.TryGetValue(id, out var lookup) || lookup.Declined.Contains(from))
@@ -93,8 +100,8 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     }
 
     /// <summary>
-    /// Re-evaluates all lookups after a membership change: the remaining members may all have answered, and new members have not received
-    /// the questions.
+    /// Re-evaluates all lookups after a membership change. If a member has left, all remaining members may already have responded. If a
+    /// member has joined, the requests must be sent again.
     /// </summary>
     public void OnMembersChanged(TimeSpan now)
     {
@@ -105,7 +112,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         }
     }
 
-    /// <summary>Resends questions, and times out unresponsive members and remote value factories.</summary>
+    /// <summary>Resends lookup requests, and times out unresponsive members and remote value factories.</summary>
     public void OnTick(long tick, TimeSpan now)
     {
         foreach (var lookup in _asking.Values)
@@ -121,7 +128,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         }
     }
 
-    /// <summary>Adds the queued questions to the next message.</summary>
+    /// <summary>Adds the queued lookup requests to the next message.</summary>
     public void TakeDue(List<CacheQuestion> questions)
     {
         for (var bytes = 0; bytes < settings.MessageBytes && _due.TryDequeue(out var lookup);)

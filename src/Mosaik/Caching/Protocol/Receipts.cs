@@ -38,7 +38,9 @@ internal sealed class Receipts(CacheSettings settings, WriterSet writers)
         Delivered = Math.Max(Delivered, lowest);
     }
 
-    /// <summary>Suspects the members that have delayed a write for too long without making progress.</summary>
+    /// <summary>
+    /// Times out the members that have neither acknowledged an awaited write nor made other progress within the response timeout.
+    /// </summary>
     public void OnTick(long tick)
     {
         if (AreAwaited)

@@ -1,12 +1,16 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Copies all values, page by page, from the member that has the most. It runs when a node starts and after it has invalidated values.
-/// Without it, a rolling restart would lose the entries that are not read.
+/// Fills the local cache by copying all values, page by page, from the member that has the most values. A refill runs when a node starts
+/// and after the node has invalidated possibly stale values. Without refills, a rolling restart would lose every entry that is not read
+/// during the restart.
 /// </summary>
 internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTable table)
 {
-    /// <summary>Bounds the cost when the members' counts differ for other reasons, such as eviction.</summary>
+    /// <summary>
+    /// The maximum number of times that a copy is repeated because the source lost values during the copy. The limit is needed because
+    /// value counts also drop for harmless reasons, such as eviction.
+    /// </summary>
     private const int MaxExtraCopies = 2;
 
     private bool _isScheduled;
@@ -34,7 +38,8 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
         if (_source is not null || !(_isScheduled || _hasSourceShrunk))
             return;
 
-        // Nodes that miss the same writes invalidate their values at the same time, and may choose each other by outdated counts.
+        // Nodes that miss the same writes invalidate their values at the same time. They may then choose each other as the source, based on
+        // outdated value counts. So if the source has shrunk, copy again from a member that has more values than this node.
         var threshold = _isScheduled ? 0 : table.ValidValues;
         (_isScheduled, _hasSourceShrunk, _page) = (false, false, 0);
         _source = writers.All.Where(w => w.IsMember && w.ValueCount > threshold).MaxBy(static w => w.ValueCount);
@@ -42,7 +47,9 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
         RequestPage(tick);
     }
 
-    /// <summary>Handles a received page. An untrusted page is treated as lost, so the copy restarts after the timeout.</summary>
+    /// <summary>
+    /// Handles a received page. If the sender has missed writes, the page is ignored, and the copy restarts after the timeout.
+    /// </summary>
     /// <returns>Whether to apply the page's records.</returns>
     public bool OnPage(Writer from, CachePage page, bool isSenderUpToDate, long tick)
     {

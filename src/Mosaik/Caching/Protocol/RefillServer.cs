@@ -1,18 +1,22 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Serves the pages that other nodes request for their <see cref="Refill"/>. Each copy covers the keys that existed at its first page.
+/// Serves pages of values to other nodes that are copying this cache (<see cref="Refill"/>). Each copy covers the keys that existed when
+/// its first page was sent.
 /// </summary>
 internal sealed class RefillServer(CacheSettings settings, CacheTable table, Transfers transfers)
 {
-    /// <summary>Requests beyond this limit are ignored, and their senders retry.</summary>
+    /// <summary>The maximum number of concurrent copies. Further requests are ignored, and their senders retry.</summary>
     private const int MaxCopies = 16;
 
     private const int MessagesPerPage = 8;
 
     private readonly List<Copy> _copies = [];
 
-    /// <summary>The writer to which the next page is due, if any. A page waits for the large values of the previous page.</summary>
+    /// <summary>
+    /// The node that should receive the next page, or null if no page is ready. Large values are sent separately in chunks, and the next
+    /// page is held back until those transfers are complete.
+    /// </summary>
     public Writer? Recipient => _copies.Find(static c => c.IsDue && c.To.Transfers == 0)?.To;
 
     public void OnRequest(Writer from, long page, long tick)
@@ -39,7 +43,7 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Tra
         _copies.RemoveAll(c => tick - c.AskedAt > settings.SilenceTicks);
     }
 
-    /// <summary>The next page that a writer has asked for, if any.</summary>
+    /// <summary>Builds the page that a node has requested, or returns null if no page is ready for that node.</summary>
     public CachePage? TakeDue(Writer to, TimeSpan now)
     {
         if (_copies.Count == 0 || to.Transfers > 0 || _copies.Find(c => c.IsDue && c.To == to) is not { } copy)

@@ -1,8 +1,8 @@
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// The large values that this node sends in chunks, one value at a time. Only a few chunks are unacknowledged at any moment, so other messages
-/// never queue behind a whole value.
+/// Sends large values in chunks, one value at a time. A small window limits the number of unacknowledged chunks, so other messages never
+/// have to wait for a whole value to be sent.
 /// </summary>
 internal sealed class Transfers(CacheSettings settings, CacheTable table, WriterSet writers)
 {
@@ -16,7 +16,9 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
 
     public bool IsIdle => _queue.Count == 0;
 
-    /// <summary>The first of this node's writes whose value some member still lacks.</summary>
+    /// <summary>
+    /// The sequence number of the oldest local write whose value is still queued or in transit, or <c>long.MaxValue</c> if there is none.
+    /// </summary>
     public long OldestWrite => _writes.TryPeek(out var number) ? number : long.MaxValue;
 
     /// <summary>The recipient of the next chunk, or null if it is for all nodes.</summary>
@@ -24,14 +26,14 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
 
     public bool HasDue => _inFlight.Count < Window && _queue.TryPeek(out var transfer) && _offset < transfer.Length;
 
-    /// <summary>Whether a value is about to reach a writer.</summary>
+    /// <summary>Whether a value is already queued for a recipient, either individually or as a broadcast.</summary>
     public bool Contains(Writer to, CacheVersion version) => _queued.Contains((null, version)) || _queued.Contains((to, version));
 
     /// <summary>Queues the value of an entry.</summary>
     /// <param name="to">The recipient, or null for all nodes.</param>
-    /// <param name="entry">The entry, which has a value.</param>
-    /// <param name="write">The write that the value belongs to, or 0.</param>
-    /// <param name="question">The question that the value answers, or 0.</param>
+    /// <param name="entry">The entry, which must have a value.</param>
+    /// <param name="write">The sequence number of the write that stored the value, or 0 if no write waits for the transfer.</param>
+    /// <param name="question">The id of the lookup that requested the value, or 0 if there is none.</param>
     /// <returns>False if the queue is full.</returns>
     public bool TryAdd(Writer? to, CacheEntry entry, long write = 0, long question = 0)
     {
@@ -39,14 +41,16 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
             return false;
         if (!_queued.Add((to, entry.Version)))
             return true;
-        _queue.Enqueue(new Transfer(to, entry.Key, entry.Version, entry.Value!.Length, write, question)); // it has a value
+        _queue.Enqueue(new Transfer(to, entry.Key, entry.Version, entry.Value!.Length, write, question)); // callers pass only entries with a value
         if (write != 0)
             _writes.Enqueue(write);
         to?.Transfers += 1;
         return true;
     }
 
-    /// <summary>Adds the next chunk to a message, or gives up on a value that is no longer valid. <see cref="HasDue"/> must be true.</summary>
+    /// <summary>
+    /// Adds the next chunk to a message, or aborts the transfer if the value is no longer valid. <see cref="HasDue"/> must be true.
+    /// </summary>
     public void AddChunk(CacheMessage message, long tick, TimeSpan now)
     {
         var transfer = _queue.Peek();
@@ -61,14 +65,14 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
             _offset = transfer.Length;
         }
 
-        // A node that cannot use the value must not ask for it indefinitely.
+        // Send a lookup response with the last chunk. Otherwise, a requester that rejects the value would repeat its request indefinitely.
         if (_offset == transfer.Length && transfer is { Question: not 0, To: { } asker } && message.Chunk is not null)
             message.Answers.Add(new CacheAnswer(asker.Id, transfer.Question, IsBusy: false, null));
         message.WantsReceipt = true;
         _inFlight.Enqueue((transfer.To, message.Clock, tick));
     }
 
-    /// <summary>Opens the window for acknowledged chunks, and moves on to the next value.</summary>
+    /// <summary>Removes acknowledged chunks from the window, and starts the next value once the current value is fully acknowledged.</summary>
     public void Advance()
     {
         while (_inFlight.TryPeek(out var chunk) && !Lagging(chunk.To, chunk.Clock).Any())
@@ -83,7 +87,7 @@ internal sealed class Transfers(CacheSettings settings, CacheTable table, Writer
         _offset = 0;
     }
 
-    /// <summary>Suspects the members that have stopped acknowledging chunks.</summary>
+    /// <summary>Times out the members that have stopped acknowledging chunks.</summary>
     public void OnTick(long tick)
     {
         if (!_inFlight.TryPeek(out var chunk) || tick - chunk.Tick <= settings.ResponseTicks)

@@ -3,14 +3,15 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// The keys of this node's latest writes, and the position up to which they are sent. Values are read from the table when a write is sent.
-/// Rewinding the log resends writes.
+/// A ring buffer with the keys of this node's most recent writes, and a send position. The log stores no values; they are read from the
+/// <see cref="CacheTable"/> when a write is sent. Rewinding the send position resends writes.
 /// </summary>
 /// <remarks>
-/// The number of writes is the only limit. Long keys beyond <see cref="MaxLongKeyBytes"/> are replaced by digests, which still invalidate
-/// exactly their entries. A write whose caller waits for it counts against neither bound until it is acknowledged.
+/// Writes are discarded only when their count exceeds the limit. When long keys use more than <see cref="MaxLongKeyBytes"/> in total, the
+/// oldest are replaced by digests, which are enough for a receiver to invalidate the right entries. A write that a caller is awaiting is
+/// exempt from both limits until it is acknowledged.
 /// </remarks>
-/// <param name="maxWrites">The number of writes that it keeps.</param>
+/// <param name="maxWrites">The maximum number of writes to keep.</param>
 internal sealed class WriteLog(int maxWrites)
 {
     private const int MaxLongKeyBytes = 4 * 1024 * 1024, MinCapacity = 16;
@@ -19,27 +20,29 @@ internal sealed class WriteLog(int maxWrites)
     private long _longKeyBytes, _awaitedKeyBytes, _awaitedWrites;
     private long _compacted, _released;
 
-    /// <summary>The writes that are no longer kept.</summary>
+    /// <summary>The position up to which writes have been discarded and can no longer be resent.</summary>
     public WriteMark Lost { get; private set; }
 
-    /// <summary>All writes.</summary>
+    /// <summary>The position of the latest write.</summary>
     public WriteMark Written { get; private set; }
 
-    /// <summary>The writes before the next one to send.</summary>
+    /// <summary>The position up to which writes have been sent. <see cref="Rewind"/> moves it back.</summary>
     public WriteMark Sent { get; private set; }
 
-    /// <summary>The last write that was ever sent.</summary>
+    /// <summary>The highest sequence number that was ever sent.</summary>
     public long HighestSent { get; private set; }
 
     public bool HasUnsent => Sent.Number < Written.Number;
 
-    /// <summary>What the next write to send refers to. <see cref="HasUnsent"/> must be true.</summary>
+    /// <summary>Whether the next write to send holds a key, a digest or a prefix. <see cref="HasUnsent"/> must be true.</summary>
     public KeyMatch NextMatch => At(Sent.Number + 1).Match;
 
     /// <summary>Adds the next write.</summary>
-    /// <param name="key">Its key or prefix.</param>
-    /// <param name="version">Its version.</param>
-    /// <param name="clock">The time, which is not before any version's stamp.</param>
+    /// <param name="key">The key or key prefix that was written.</param>
+    /// <param name="version">The version of the write.</param>
+    /// <param name="clock">
+    /// The current time on the <see cref="CacheClock"/>, which is an upper bound on the timestamps of all writes so far.
+    /// </param>
     /// <param name="match">Whether <paramref name="key"/> is a key or a prefix.</param>
     /// <param name="isAwaited">Whether a caller waits until the write is acknowledged.</param>
     public void Append(byte[] key, CacheVersion version, long clock, KeyMatch match = KeyMatch.Exact, bool isAwaited = false)
@@ -62,7 +65,7 @@ internal sealed class WriteLog(int maxWrites)
         _released = number;
     }
 
-    /// <summary>Takes the next write to send. <see cref="HasUnsent"/> must be true.</summary>
+    /// <summary>Returns the next write to send, and advances the send position. <see cref="HasUnsent"/> must be true.</summary>
     public (byte[] Key, long Stamp, long Number) Take()
     {
         Sent = MarkOf(Sent.Number + 1);
@@ -71,14 +74,17 @@ internal sealed class WriteLog(int maxWrites)
         return (item.Key, item.Stamp, Sent.Number);
     }
 
-    /// <summary>Resends the writes after <paramref name="number"/> that are still kept.</summary>
+    /// <summary>Moves the send position back, so that all retained writes after <paramref name="number"/> are resent.</summary>
     public void Rewind(long number)
     {
         if (number < Sent.Number)
             Sent = number <= Lost.Number ? Lost : MarkOf(number);
     }
 
-    /// <summary>Enforces the bounds, which shrink when awaited writes are released.</summary>
+    /// <summary>
+    /// Enforces the limits on the write count and the key bytes. The log can also exceed them after <see cref="Release"/>, because released
+    /// writes are no longer exempt.
+    /// </summary>
     public void Trim()
     {
         while (Written.Number - Lost.Number > maxWrites + _awaitedWrites)
@@ -96,7 +102,7 @@ internal sealed class WriteLog(int maxWrites)
             if (item.Key.Length <= CacheInvalidation.MaxShortKeyBytes)
                 continue;
 
-            // A shorter prefix removes more entries, which costs only misses.
+            // A prefix cannot be hashed, so truncate it. The shorter prefix may remove additional entries, which only causes cache misses.
             Replace(_compacted, item.Match == KeyMatch.Prefix
                 ? item with { Key = item.Key[..CacheInvalidation.MaxShortKeyBytes] }
                 : item with { Key = CacheInvalidation.DigestOf(item.Key), Match = KeyMatch.Digest });

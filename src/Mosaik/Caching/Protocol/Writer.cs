@@ -3,7 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// The local state of a remote writer: one instance of the cache on another node, from open to close. A restarted node is a new writer.
+/// The state that this node tracks for a remote writer. A writer is one instance of the cache on another node, so a node that restarts or
+/// reopens the cache becomes a new writer.
 /// </summary>
 internal sealed class Writer(ulong id)
 {
@@ -12,19 +13,22 @@ internal sealed class Writer(ulong id)
     /// <summary>The writer's node, or null if the writer is known only from other nodes' reports.</summary>
     public PeerId? Node { get; set; }
 
-    /// <summary>The writes that this node has applied, or has skipped by marking older values as possibly stale.</summary>
+    /// <summary>
+    /// The position up to which this node has applied or skipped the writer's writes. Skipping a write marks all older values as possibly
+    /// stale.
+    /// </summary>
     public WriteMark Known { get; set; }
 
-    /// <summary>The writes that any node has reported for this writer.</summary>
+    /// <summary>The position of the writer's latest write, as reported by any node.</summary>
     public WriteMark Announced { get; set; }
 
-    /// <summary>The number of the writer's last write for which this node keeps neither an entry nor a tombstone.</summary>
+    /// <summary>The highest sequence number among the writer's writes that this node has dropped without keeping a tombstone.</summary>
     public long Dropped { get; set; }
 
-    /// <summary>The timer ticks for which announced writes have been missing, excluding <see cref="ReconnectingFor"/>.</summary>
+    /// <summary>How many timer ticks this node has waited for missing writes, excluding <see cref="ReconnectingFor"/>.</summary>
     public int StalledFor { get; set; }
 
-    /// <summary>The timer ticks for which announced writes have been missing while requests could not reach the writer.</summary>
+    /// <summary>How many timer ticks this node has waited for missing writes while resend requests could not reach the writer.</summary>
     public int ReconnectingFor { get; set; }
 
     /// <summary>Whether the next broadcast requests the writes after <see cref="Known"/>.</summary>
@@ -33,7 +37,7 @@ internal sealed class Writer(ulong id)
     /// <summary>Whether a resend was already requested in this timer tick.</summary>
     public bool WasResendRequested { get; set; }
 
-    /// <summary>The timer tick of the writer's last message, or null if it has timed out or disconnected.</summary>
+    /// <summary>The timer tick at which the writer's last message arrived, or null if the writer has timed out or disconnected.</summary>
     public long? LastReceivedAt { get; set; }
 
     /// <summary>Whether the writer reports that it receives this node's messages.</summary>
@@ -47,24 +51,25 @@ internal sealed class Writer(ulong id)
 
     public bool WasMember { get; set; }
 
-    /// <summary>Whether messages flow in both directions, so that calls wait for this writer.</summary>
+    /// <summary>Whether messages flow in both directions. Asynchronous cache calls wait only for writers that are members.</summary>
     public bool IsMember => LastReceivedAt is not null && ReceivesFromUs;
 
     /// <summary>
-    /// Whether this node has considered copying the writer's values since the writer appeared or returned from a long silence.
+    /// Whether this node has already checked if it needs to copy the writer's values (<see cref="Refill"/>). The flag is reset after a long
+    /// partition.
     /// </summary>
     public bool IsRefillChecked { get; set; }
 
-    /// <summary>Whether the writer is known to have closed, so that it serves no stale values.</summary>
+    /// <summary>Whether the writer is known to have closed its cache, and therefore cannot serve stale values.</summary>
     public bool HasLeft { get; set; }
 
-    /// <summary>Whether it reads <see cref="CacheMessage.IsExtended">extended</see> messages.</summary>
+    /// <summary>Whether the writer supports the <see cref="CacheMessage.IsExtended">protocol extension</see>.</summary>
     public bool IsExtended { get; set; }
 
-    /// <summary>The clock of its latest message.</summary>
+    /// <summary>The send time of the latest message from the writer.</summary>
     public long Clock { get; set; }
 
-    /// <summary>The clock of this node's latest message that the writer has received.</summary>
+    /// <summary>The send time of the latest message from this node that the writer has acknowledged.</summary>
     public long Echo { get; set; }
 
     /// <summary>
@@ -72,22 +77,24 @@ internal sealed class Writer(ulong id)
     /// </summary>
     public long ProgressAt { get; set; }
 
-    /// <summary>Whether the writer has sent writes since this node's last message to it.</summary>
+    /// <summary>Whether the writer has sent writes that this node has not acknowledged yet.</summary>
     public bool HasUnacknowledged { get; set; }
 
     /// <summary>Whether a message to the writer is queued.</summary>
     public bool IsDue { get; set; }
 
-    /// <summary>Its questions that await an answer.</summary>
+    /// <summary>The writer's lookup requests that this node has not responded to yet.</summary>
     public Queue<CacheQuestion> Questions { get; } = [];
 
-    /// <summary>The number of large values that are queued for it alone.</summary>
+    /// <summary>The number of large values queued for this writer, excluding broadcast values.</summary>
     public int Transfers { get; set; }
 
-    /// <summary>Whether it has large values to send, which may delay the pages of a copy.</summary>
+    /// <summary>Whether the writer has large values to send, which may delay the pages of a <see cref="Refill"/>.</summary>
     public bool IsTransferring { get; set; }
 
-    /// <summary>Stops waiting for the writer until its next message, unless it has made progress within the timeout.</summary>
+    /// <summary>
+    /// Treats the writer as disconnected if it has made no progress within the timeout. The writer's next message reconnects it.
+    /// </summary>
     public void SuspectIfStalled(long tick, int timeoutTicks)
     {
         if (tick - ProgressAt > timeoutTicks)

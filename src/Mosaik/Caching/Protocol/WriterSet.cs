@@ -3,16 +3,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// The remote writers, and the writes that this node has dropped without a tombstone. Those writes determine whether an old value is
-/// accepted: a node that has missed a removal must not undo it after the tombstone is gone.
+/// Tracks the remote writers (the instances of the cache on other nodes). For each writer, it also tracks the latest write that this node
+/// has dropped without keeping a tombstone. An old value is accepted only from a sender that has processed all those writes. Otherwise, a
+/// node that missed a removal could restore the removed value after the tombstone has expired.
 /// </summary>
-/// <param name="self">This node's id as a writer.</param>
+/// <param name="self">This node's writer id.</param>
 internal sealed class WriterSet(ulong self)
 {
     public const int MaxWriters = 1024;
 
     /// <summary>
-    /// How long messages report a closed writer after its last write. By then every node that is not partitioned knows its writes.
+    /// How long after a closed writer's last write its status is still included in messages. By then, every node that is not partitioned
+    /// has processed its writes.
     /// </summary>
     private const long ReportDuration = TimeSpan.TicksPerHour;
 
@@ -22,7 +24,7 @@ internal sealed class WriterSet(ulong self)
 
     public IReadOnlyList<Writer> All => _all;
 
-    /// <summary>The latest stamp of any dropped write.</summary>
+    /// <summary>The latest timestamp of any dropped write.</summary>
     public long LatestDroppedStamp { get; private set; }
 
     public static bool IsRecent(long stamp, long clock) => clock - stamp < ReportDuration;
@@ -39,13 +41,13 @@ internal sealed class WriterSet(ulong self)
         return writer;
     }
 
-    /// <summary>Whether all writers that this node receives from read extended messages.</summary>
+    /// <summary>Whether all connected writers support the <see cref="CacheMessage.IsExtended">protocol extension</see>.</summary>
     public bool AreAllExtended => _all.TrueForAll(static w => w.IsExtended || w.LastReceivedAt is null);
 
-    /// <summary>Stops waiting for the writers of some nodes.</summary>
+    /// <summary>Marks the writers on the selected nodes as disconnected.</summary>
     /// <param name="isGone">Selects the nodes.</param>
     /// <param name="hasLeft">Whether those writers are known to have closed.</param>
-    /// <returns>Whether this node was waiting for one of them.</returns>
+    /// <returns>Whether any of those writers was connected until now.</returns>
     public bool Disconnect(Func<PeerId, bool> isGone, bool hasLeft)
     {
         var any = false;
@@ -60,18 +62,19 @@ internal sealed class WriterSet(ulong self)
         return any;
     }
 
-    /// <summary>Removes the writers that no node reports any more.</summary>
+    /// <summary>Removes the disconnected writers that have been inactive for so long that no message includes their status any more.</summary>
     public void Prune(long clock)
     {
         for (var i = _all.Count - 1; i >= 0; i--)
         {
-            // A writer that is merely silent is kept even if it never wrote, so that the writes that it misses are reported.
+            // An unresponsive writer may still be running. Keep it even if it never wrote, so that this node can warn about writes that the
+            // writer has not acknowledged.
             if (_all[i] is { LastReceivedAt: null } writer && clock - Math.Max(writer.Announced.Stamp, writer.HasLeft ? 0 : writer.Clock) > 2 * ReportDuration)
                 Remove(writer);
         }
     }
 
-    /// <summary>Records that a write, and possibly earlier writes of its writer, was dropped without a tombstone.</summary>
+    /// <summary>Records that a write was dropped without a tombstone. Earlier writes by the same writer may have been dropped too.</summary>
     public void OnDropped(CacheVersion version)
     {
         LatestDroppedStamp = Math.Max(LatestDroppedStamp, version.Stamp);
@@ -81,7 +84,10 @@ internal sealed class WriterSet(ulong self)
             writer.Dropped = Math.Max(writer.Dropped, version.Number);
     }
 
-    /// <summary>Whether the sender knew all writes that this node has dropped, so that none of them supersedes the sender's values.</summary>
+    /// <summary>
+    /// Whether the sender had processed all writes that this node has dropped. If so, no dropped write can supersede a value in the
+    /// message.
+    /// </summary>
     public bool IsSenderUpToDate(CacheMessage message, long clock)
     {
         if (message.StatusOf(self).Known.Number < _ownDropped)

@@ -11,16 +11,16 @@ internal abstract class JsonForm
     /// <summary>The converter for an unknown type.</summary>
     public static JsonForm Opaque { get; } = new OpaqueForm();
 
-    /// <summary>Whether every value is a JSON string, so that people need not type or see its quotation marks.</summary>
+    /// <summary>Whether every value is a JSON string. If so, the quotation marks can be omitted in user input and output.</summary>
     public virtual bool IsText => false;
 
-    /// <summary>Whether a type name stands for JSON or a custom format.</summary>
+    /// <summary>Whether a wire name denotes a serialization format (JSON or custom) instead of a postcard type.</summary>
     public static bool IsFormat(string typeName) => typeName.StartsWith("format::", StringComparison.Ordinal);
 
     /// <summary>Returns the converter for a type.</summary>
-    /// <param name="typeName">Its wire name.</param>
-    /// <param name="role">Its role in the layout.</param>
-    /// <param name="recorded">The layout of the collection; null if it has none.</param>
+    /// <param name="typeName">The type's wire name.</param>
+    /// <param name="role">The name under which the layout lists the type, such as "key" or "value".</param>
+    /// <param name="recorded">The layout (schema) that the collection has recorded, or null if it has none.</param>
     public static JsonForm Of(string typeName, string role, Layout? recorded) =>
         typeName == DatumFormat.Json().WireName ? new StoredJsonForm(JsonLayout.SchemaOf(recorded))
         : IsFormat(typeName) ? Opaque
@@ -28,7 +28,9 @@ internal abstract class JsonForm
         : NamedLayout.Of(typeName) is { } layout ? new PostcardLayoutForm(layout, layout.Roles[0].Type)
         : Opaque;
 
-    /// <summary>One line of JSON; null if <see cref="FromJson"/> could not restore the value from it.</summary>
+    /// <summary>
+    /// Converts an encoded value to one line of JSON. Returns null if the value would not round-trip through <see cref="FromJson"/>.
+    /// </summary>
     public string? ToJson(ReadOnlyMemory<byte> bytes)
     {
         try
@@ -93,7 +95,8 @@ internal abstract class JsonForm
             var text = JsonText.Write(writer => new LayoutDecoder(layout, writer).Decode(bytes.Span, type));
             using var json = JsonText.Parse(text);
 
-            // The encoding is longer if it has the defaults of members that the writer's release lacked.
+            // Verify the round trip. Only a prefix must match, because encoding appends defaults for fields that were added after the value
+            // was written.
             return !text.Any(char.IsControl) && FromJson(json.RootElement).AsSpan().StartsWith(bytes.Span) ? text : null;
         }
     }

@@ -10,9 +10,10 @@ using Mosaik.Postcard.Layouts;
 namespace Mosaik.Codecs.Json;
 
 /// <summary>
-/// Converts a built-in type other than a varint between postcard and JSON. The type's real converter validates every encoded value.
+/// Converts a built-in scalar type, other than a varint, between postcard and JSON. The type's regular postcard converter validates every
+/// encoded value.
 /// </summary>
-/// <param name="isText">Whether its JSON is always a string.</param>
+/// <param name="isText">Whether the type is always represented as a JSON string.</param>
 internal abstract class JsonScalar(bool isText)
 {
     private static readonly FrozenDictionary<string, JsonScalar> ByName = new Dictionary<string, JsonScalar>(StringComparer.Ordinal)
@@ -43,7 +44,7 @@ internal abstract class JsonScalar(bool isText)
     /// <summary>Returns the converter for a layout node, or null if the node is not a scalar that this version knows.</summary>
     public static JsonScalar? Of(LayoutNode node) => node.Kind == NodeKind.Scalar ? ByName.GetValueOrDefault(node.Name) : null;
 
-    /// <summary>Reads a value and writes it as JSON; false if the bytes are not a value.</summary>
+    /// <summary>Reads a postcard value and writes it as JSON. Returns false if the bytes are invalid.</summary>
     public abstract bool TryDecode(ref PostcardReader reader, Utf8JsonWriter json);
 
     /// <summary>Encodes a value.</summary>
@@ -78,8 +79,8 @@ internal abstract class JsonScalar(bool isText)
     }
 
     /// <summary>
-    /// A type that is encoded as a string. The text is validated but not normalized, because several .NET types share the encoding and
-    /// preserve different details.
+    /// Converts a type that postcard encodes as a string. The string is validated but not normalized, because several .NET types share one
+    /// encoding, and normalizing with one type could lose details that another type preserves.
     /// </summary>
     private sealed class ValidatedString<T>() : JsonScalar(isText: true)
     {

@@ -8,7 +8,9 @@ namespace Mosaik.Codecs.Json;
 /// <summary>Writes and parses JSON that fits on one line.</summary>
 internal static class JsonText
 {
-    /// <summary>Postcard nests 64 levels deep, and a union or a map adds up to two levels of JSON to each.</summary>
+    /// <summary>
+    /// The maximum JSON nesting depth. Postcard allows 64 levels, and each union or map can need two additional levels in JSON.
+    /// </summary>
     public const int MaxDepth = 256;
 
     private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, MaxDepth = MaxDepth };
@@ -35,7 +37,7 @@ internal static class JsonText
         }
         catch (Exception error) when (error is JsonException or InvalidOperationException)
         {
-            // The rest of the parser's message is about its own options and line numbers.
+            // Remove the end of the parser's message, which mentions parser options and line numbers that do not help the user.
             var reason = error.Message.Split([" LineNumber:", " which is not supported in this mode"], StringSplitOptions.None)[0];
             throw new FormatException($"the text is not valid JSON: {reason.TrimEnd('.')}", error);
         }
@@ -58,6 +60,6 @@ internal static class JsonText
         }
     }
 
-    /// <summary>The text of a JSON string, or the JSON of any other value.</summary>
+    /// <summary>Returns the content of a JSON string, or the raw JSON text of any other value.</summary>
     public static string Unquote(JsonElement json) => json.ValueKind == JsonValueKind.String ? StringOf(json) : json.GetRawText();
 }

@@ -6,7 +6,9 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Codecs.Json;
 
-/// <summary>Writes one postcard value as JSON by following its layout. The bytes and the layout are untrusted.</summary>
+/// <summary>
+/// Converts one postcard value to JSON, using a layout (schema) instead of a .NET type. The bytes and the layout are untrusted.
+/// </summary>
 /// <param name="layout">The layout.</param>
 /// <param name="json">The destination.</param>
 internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
@@ -17,7 +19,7 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
     private long _stepsLeft;
     private int _depth;
 
-    /// <summary>Whether a node is the given built-in type.</summary>
+    /// <summary>Whether a layout node describes the given built-in type.</summary>
     public static bool IsScalar(LayoutNode node, string name) => node.Kind == NodeKind.Scalar && node.Name == name;
 
     /// <summary>Writes the value.</summary>

@@ -6,16 +6,18 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Codecs.Json;
 
-/// <summary>Encodes JSON as one postcard value by following its layout. It is the inverse of <see cref="LayoutDecoder"/>.</summary>
+/// <summary>
+/// Converts JSON to one postcard value, using a layout (schema) instead of a .NET type. It is the inverse of <see cref="LayoutDecoder"/>.
+/// </summary>
 /// <param name="layout">The layout, which is untrusted.</param>
 internal sealed class LayoutEncoder(Layout layout)
 {
-    // The members from the root to the current value. It is not unwound on an exception, so that the message can include it.
+    // The field names from the root to the current value. An exception leaves the path in place, so that the error message can include it.
     private readonly List<string> _path = [];
     private int _depth;
 
     /// <summary>Encodes the value.</summary>
-    /// <exception cref="FormatException">The JSON is not a value of the type. The message names the member.</exception>
+    /// <exception cref="FormatException">The JSON is not a value of the type. The message names the invalid field.</exception>
     public byte[] Encode(JsonElement json, int type)
     {
         var writer = new PostcardWriter([]);

@@ -9,7 +9,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Json;
 
-/// <summary>Derives the layout of a built-in type from its wire name. Collections record no layout for those types.</summary>
+/// <summary>
+/// Derives the layout (schema) of a built-in type from its wire name. This is needed because collections do not store layouts for built-in
+/// types.
+/// </summary>
 internal static class NamedLayout
 {
     private const int MaxDepth = 16;
@@ -32,7 +35,7 @@ internal static class NamedLayout
         ["alloc::collections::btree::map::BTreeMap"] = NodeKind.Map,
     }.ToFrozenDictionary(StringComparer.Ordinal);
 
-    /// <summary>A layout with one role; null if the name contains a type that is not built in.</summary>
+    /// <summary>Returns a layout that describes the named type, or null if the type or one of its type arguments is not built in.</summary>
     public static Layout? Of(string name)
     {
         List<LayoutNode> nodes = [new(NodeKind.Roles, "", [])];

@@ -7,7 +7,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Json;
 
-/// <summary>Rewrites JSON in the spelling that the application reads, and rejects JSON that is not a value of its type.</summary>
+/// <summary>
+/// Validates JSON against the schema of a value type, and normalizes its names and scalars to the form that the application's deserializer
+/// expects.
+/// </summary>
 /// <param name="schema">An untrusted schema in the format of <see cref="JsonLayout"/>.</param>
 /// <param name="writer">Receives the result.</param>
 internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
@@ -91,7 +94,7 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             nameof(TimeOnly) => Quoted(TimeOnly.TryParseExact(text, ["H:mm", "H:mm:ss.FFFFFFF"], Invariant, DateTimeStyles.None, out var time), time.ToTimeSpan().ToString("c")),
             nameof(TimeSpan) => Quoted(TimeSpan.TryParseExact(text, "c", Invariant, out var span) && text.Contains(':', StringComparison.Ordinal), span.ToString("c")),
 
-            // Each replica would read a DateTimeOffset without a zone in its own time zone.
+            // A DateTimeOffset must specify its UTC offset. Otherwise, each replica would interpret it in the replica's local time zone.
             nameof(DateTime) or nameof(DateTimeOffset) => JsonText.Quote(text.Replace(' ', 'T').Replace('/', '-').ToUpperInvariant()) is var iso && isText
                 && JsonElement.Parse(iso).TryGetDateTime(out var instant) && (node.Name == nameof(DateTime) || instant.Kind != DateTimeKind.Unspecified) ? iso : null,
             "Byte[]" or "Memory" or "ReadOnlyMemory" => Quoted(isText && json.TryGetBytesFromBase64(out _), text),
@@ -103,7 +106,7 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
 
         string? Quoted(bool isValid, string value) => isValid && isText ? JsonText.Quote(value) : null;
 
-        // In a string, "1.000" may mean one thousand.
+        // Reject quoted integers that contain a period: "1.000" means one thousand in some locales.
         string? Integer<T>()
             where T : struct, INumber<T> => isText && text.Contains('.', StringComparison.Ordinal) ? null : Number<T>();
 
@@ -121,7 +124,8 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             var (bits, all) = ((ulong)(long)number, node.Members.Aggregate(0UL, static (all, member) => all | member.Tag));
             var member = node.Members.FirstOrDefault(member => member.Tag == bits);
 
-            // An export may have undeclared numbers, such as HTTP status codes. The schema does not have the enum's integer type.
+            // Exported data may contain numbers that the enum does not declare, such as HTTP status codes. The schema lacks the enum's
+            // underlying type, so accept only numbers that are certain to fit.
             var isInRange = (number >= 0 && number <= node.Members.Select(static member => (long)member.Tag).Append(sbyte.MaxValue).Max())
                 || (node.Kind == NodeKind.Flags && (bits & ~all) == 0);
             return member is not null && node.Size == JsonLayout.UsesNames ? JsonText.Quote(member.Name)
@@ -180,7 +184,8 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             property.WriteTo(writer);
         }
 
-        // An export may have the properties of another release. One that takes the place of a missing property is probably misspelled.
+        // Unknown properties are allowed, because another application version may have exported the data. But if a known property is also
+        // missing, the unknown property is probably a misspelling.
         var isSuspect = unknown is not null && node.Size == JsonLayout.SkipsUnknown;
         if (node.Members.FirstOrDefault(member => !seen.Contains(member) && (member.Tag == JsonLayout.Required || (isSuspect && member.Tag == JsonLayout.Optional))) is { } missing)
             throw new FormatException($"{path} lacks the property {missing.Name}{(isSuspect ? $", and has the unknown property {unknown}" : "")}");

@@ -7,7 +7,7 @@ namespace Mosaik.Codecs.Protocol;
 
 /// <summary>The value codec for a custom format, whose encoding need not be canonical or even deterministic.</summary>
 /// <param name="format">The format.</param>
-/// <param name="codec">Its codec for the type.</param>
+/// <param name="codec">The format's codec for the value type.</param>
 /// <param name="store">The collection, for error messages.</param>
 internal sealed class CustomValues<T>(DatumFormat format, IDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
 {
@@ -32,7 +32,8 @@ internal sealed class CustomValues<T>(DatumFormat format, IDatumCodec<T> codec, 
         if (bytes.AsSpan().SequenceEqual(Write(value)))
             return true;
 
-        // Equals is the last resort, because an entity that compares only its id would make every compare-exchange succeed.
+        // If the encoding is deterministic, different bytes mean different values. Use Equals only as a last resort: a type whose Equals
+        // compares only an id would make every compare-exchange succeed.
         if (bytes.AsSpan().SequenceEqual(encoded) && bytes.AsSpan().SequenceEqual(Write(expected)))
             return false;
         return EqualityComparer<T>.Default.Equals(expected, Decode(encoded))

@@ -1,6 +1,9 @@
 namespace Mosaik.Codecs.Protocol;
 
-/// <summary>Finds the stored element from which each element of an updated JSON array was made (docs/codecs.md#two-releases-in-one-collection).</summary>
+/// <summary>
+/// Matches each element of an updated JSON array to the stored element that it was derived from (its origin). This lets an update preserve
+/// unknown properties, which another version of the application has written (docs/codecs.md#two-releases-in-one-collection).
+/// </summary>
 internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
 {
     // Limits the pairwise comparison of edited elements that have no ids.
@@ -9,7 +12,10 @@ internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
     private readonly JsonView?[] _origins = new JsonView?[updated.Length];
     private readonly SortedSet<int> _unmatchedStored = [.. Enumerable.Range(0, stored.Length)], _unmatchedUpdated = [.. Enumerable.Range(0, updated.Length)];
 
-    /// <summary>The origin of each element, which is null for a new one. The result is null if unknown properties could end up lost or misplaced.</summary>
+    /// <summary>
+    /// Returns the origin of each updated element, with null for a new element. Returns null instead of an array if the match is ambiguous,
+    /// so that unknown properties could be lost or copied to the wrong element.
+    /// </summary>
     public JsonView?[]? Find()
     {
         if (HaveIds(stored) && HaveIds(updated))
@@ -34,7 +40,8 @@ internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
         {
             int[] from = [.. equal], to = [.. candidates[equal.Key]], stayed = from.Length == to.Length ? [] : [.. from.Intersect(to)];
 
-            // If elements differ only in unknown properties and their number changes, only their positions can identify them.
+            // These elements look identical to this application version, but their unknown properties may differ. If the update has added
+            // or removed some of them, they can be matched only by array index. Fail if the indexes are ambiguous too.
             if (to.Length > 0 && from.Length != to.Length && stayed.Length < from.Length && (stored.Length != updated.Length || stayed.Length < to.Length)
                 && Array.Exists(from, i => stored[i].HasUnknown) && (to.Length > from.Length || from.DistinctBy(i => stored[i].Json.GetRawText(), StringComparer.Ordinal).Skip(1).Any()))
                 return false;

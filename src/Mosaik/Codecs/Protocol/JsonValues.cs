@@ -9,7 +9,7 @@ namespace Mosaik.Codecs.Protocol;
 
 /// <summary>The value codec for JSON. Whitespace, property order, and unknown or computed properties do not affect equality.</summary>
 /// <param name="format">The format.</param>
-/// <param name="codec">Its codec for the type.</param>
+/// <param name="codec">The format's codec for the value type.</param>
 /// <param name="store">The collection, for error messages.</param>
 internal sealed class JsonValues<T>(DatumFormat format, JsonDatumCodec<T> codec, StoreId store) : ValueCodec<T>(format, store)
 {
@@ -34,7 +34,8 @@ internal sealed class JsonValues<T>(DatumFormat format, JsonDatumCodec<T> codec,
             return replacement;
         var merged = new UnknownJsonProperties(entersConverters: true).Keep(original, View(replacement, replacement), codec.Options);
 
-        // A converter may accept a property under a former name. If that property were kept, it would override the update.
+        // A custom converter may still accept a renamed property under its old name. Preserving that seemingly unknown property would
+        // override the update. In that case, merge again and skip the JSON that custom converters handle.
         if (!IsEquivalent(merged, Write(Decode(replacement))))
             merged = new UnknownJsonProperties(entersConverters: false).Keep(original, View(replacement, replacement), codec.Options);
         return CanDecode(merged) ? merged : throw new InvalidDataException("The update cannot keep the properties of another release. Replace the value with SetAsync to discard them.", WhyUndecodable(merged));

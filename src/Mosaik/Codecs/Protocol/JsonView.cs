@@ -6,13 +6,16 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Protocol;
 
-/// <summary>A part of a JSON value, as this release's contract sees it.</summary>
+/// <summary>
+/// A node of a stored JSON value, interpreted with the running application version's serialization contract. It separates the properties
+/// that this version knows from unknown properties that another version has written.
+/// </summary>
 internal sealed class JsonView
 {
     private readonly JsonElement _known;
 
-    /// <param name="json">The JSON, which any release may have written.</param>
-    /// <param name="known">The same JSON after this release has decoded and encoded it.</param>
+    /// <param name="json">The stored JSON, which any application version may have written.</param>
+    /// <param name="known">The same JSON after this version has deserialized and serialized it, which drops unknown properties.</param>
     /// <param name="type">The contract of the declared type; null if it is not known.</param>
     public JsonView(JsonElement json, JsonElement known, JsonTypeInfo? type) =>
         (Json, _known, Type) = (json, known, type?.CaseOf(known) is { } actual && (actual.HasProperties() || actual.Type.IsAssignableTo(typeof(System.Collections.IEnumerable)))
@@ -20,22 +23,25 @@ internal sealed class JsonView
 
     public JsonElement Json { get; }
 
-    /// <summary>The contract of the runtime type; null for a scalar, and for anything that a converter has written.</summary>
+    /// <summary>The contract of the runtime type. It is null for a scalar and for JSON that a custom converter has written.</summary>
     public JsonTypeInfo? Type { get; }
 
-    /// <summary>The properties that this release reads.</summary>
+    /// <summary>The properties that this application version deserializes.</summary>
     public OrderedDictionary<string, JsonView> Members => field ??= ReadMembers();
 
     public JsonView[] Elements => field ??= ReadElements();
 
     public IEnumerable<JsonView> Children => Members.Values.Concat(Elements);
 
-    /// <summary>The properties that this release neither reads nor writes.</summary>
+    /// <summary>The properties that this application version neither deserializes nor serializes.</summary>
     public JsonProperty[] Unknown => field ??= [.. PropertiesOf(Json).Where(property => IsUnknown(property.Name))];
 
     public bool HasUnknown => Unknown.Length > 0 || Children.Any(static child => child.HasUnknown);
 
-    /// <summary>Equal for values that this release cannot tell apart, whatever their spelling and their computed properties.</summary>
+    /// <summary>
+    /// A canonical string of the known content, for equality checks. It ignores formatting, property order, and unknown and computed
+    /// properties.
+    /// </summary>
     public string Fingerprint => field ??= _known.ValueKind switch
     {
         JsonValueKind.Object => $"{{{string.Join(',', Members.Select(static m => $"{m.Key.Length}:{m.Key}{m.Value.Fingerprint}").Order(StringComparer.Ordinal))}}}",
@@ -53,13 +59,16 @@ internal sealed class JsonView
 
     private bool IsConverted { get; init; }
 
-    /// <summary>Whether the unknown properties of one value can belong to the other.</summary>
+    /// <summary>Whether both values have the same runtime type, so that unknown properties may be copied between them.</summary>
     public bool IsSameCase(JsonView other) => Json.ValueKind == other.Json.ValueKind && Type == other.Type
         && (Type is not null || Members.GetValueOrDefault("$type")?.Fingerprint == other.Members.GetValueOrDefault("$type")?.Fingerprint);
 
-    /// <summary>Whether this stored value is the expected one.</summary>
-    /// <param name="expected">A value that this release has written.</param>
-    /// <param name="again">The stored value, decoded a second time. It reveals defaults such as the current time, which are not part of the value.</param>
+    /// <summary>Whether this stored value equals the expected value, ignoring unknown properties.</summary>
+    /// <param name="expected">The expected value, as serialized by this application version.</param>
+    /// <param name="again">
+    /// The stored value, deserialized a second time. A property that differs between the two results has a nondeterministic default, such
+    /// as the current time, and is ignored.
+    /// </param>
     public bool Matches(JsonView expected, JsonView again)
     {
         if (_known.ValueKind != expected.Json.ValueKind)
@@ -78,7 +87,7 @@ internal sealed class JsonView
 
     private static JsonElement[] ElementsOf(JsonElement json) => json.ValueKind == JsonValueKind.Array ? [.. json.EnumerateArray()] : [];
 
-    // A converter that encrypts a property writes different text each time.
+    // Compares the deserialized values, because a custom converter may write different JSON each time, for example if it encrypts.
     private bool HasEqualScalar(string name, JsonView expected) =>
         Members[name].IsConverted && Type is { Options.ReferenceHandler: null } && Type == expected.Type && Type.Find(name)?.Get is { } get
         && _known.Deserialize(Type) is { } one && expected.Json.Deserialize(Type) is { } other && get(one) is IConvertible value && value.Equals(get(other));
@@ -112,7 +121,8 @@ internal sealed class JsonView
     {
         var (stored, known, type) = (ElementsOf(Json), ElementsOf(_known), Type?.Element());
 
-        // Sets and constructors can reorder elements, so an object is not aligned by its index if it can be decoded alone.
+        // Sets and constructors can reorder elements, so the stored and round-tripped arrays may not line up by index. Round-trip each
+        // object separately where possible.
         if (type is { Options.ReferenceHandler: null, Kind: not JsonTypeInfoKind.Dictionary } && Array.Exists(stored, static element => element.ValueKind == JsonValueKind.Object)
             && !JsonMarshal.GetRawUtf8Value(Json).SequenceEqual(JsonMarshal.GetRawUtf8Value(_known)))
             known = Array.ConvertAll(stored, element => element.ValueKind == JsonValueKind.Object ? JsonSerializer.SerializeToElement(element.Deserialize(type), type) : element);

@@ -4,7 +4,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Protocol;
 
-/// <summary>The value codec for the postcard format. It treats trailing bytes as fields that a newer release has added.</summary>
+/// <summary>
+/// The value codec for the postcard format. It treats trailing bytes as fields that a newer version of the application has added.
+/// </summary>
 /// <param name="store">The collection, for error messages.</param>
 internal sealed class PostcardValues<T>(StoreId store) : ValueCodec<T>(DatumFormat.Postcard, store)
 {
@@ -28,7 +30,7 @@ internal sealed class PostcardValues<T>(StoreId store) : ValueCodec<T>(DatumForm
 
     /// <inheritdoc/>
     public override bool CanDecode(ReadOnlySpan<byte> bytes) => HasOneEncoding
-        ? ValueForm<T>.Instance.IsCanonical(bytes) || ValueForm<T>.Instance.TryCanonicalize(bytes, out _) // builds no string or array
+        ? ValueForm<T>.Instance.IsCanonical(bytes) || ValueForm<T>.Instance.TryCanonicalize(bytes, out _) // validates without allocating a string or array
         : base.CanDecode(bytes);
 
     /// <inheritdoc/>

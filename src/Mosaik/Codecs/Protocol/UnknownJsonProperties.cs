@@ -6,14 +6,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Protocol;
 
-/// <summary>Copies the properties that this release does not know from a stored JSON value into its replacement.</summary>
-/// <param name="entersConverters">Whether to do so also within the JSON of custom converters.</param>
+/// <summary>
+/// Preserves unknown properties when a JSON value is updated, by copying them from the stored value into its replacement. Unknown
+/// properties come from other versions of the application.
+/// </summary>
+/// <param name="entersConverters">Whether to also copy properties inside the JSON that custom converters have written.</param>
 internal sealed class UnknownJsonProperties(bool entersConverters)
 {
     private readonly Dictionary<JsonView, JsonView> _origins = [];
 
-    /// <summary>Returns the replacement with the unknown properties.</summary>
-    /// <exception cref="InvalidDataException">They cannot be kept.</exception>
+    /// <summary>Returns the replacement's JSON with the stored value's unknown properties added.</summary>
+    /// <exception cref="InvalidDataException">The unknown properties cannot be preserved.</exception>
     public byte[] Keep(JsonView stored, JsonView replacement, JsonSerializerOptions options)
     {
         if (DescendantsAndSelf(stored).Any(static part => part.Type?.HasProperties() == true && part.Type.Find("$id") is null
@@ -21,7 +24,7 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
             throw CannotKeepError(stored, "the ids of ReferenceHandler.Preserve change with every write");
         Match(stored, replacement);
 
-        // An object that has disappeared in one place and appeared in another has moved.
+        // Detect moved objects: match each new object in the replacement against the objects that were removed elsewhere.
         var used = _origins.Values.ToHashSet();
         var removed = Removed(stored, used).Where(static part => part.HasUnknown)
             .ToLookup(static part => (part.Type, part.Id ?? part.Head));
@@ -42,8 +45,8 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
     private static IEnumerable<JsonView> DescendantsAndSelf(JsonView value) => value.Children.SelectMany(DescendantsAndSelf).Prepend(value);
 
     /// <summary>
-    /// Returns the outermost stored objects that match nothing in the replacement. Their nested objects, such as an amount, are left out
-    /// because they can equal new ones by chance.
+    /// Returns the outermost stored objects that have no match in the replacement. Their nested objects are excluded, because a small
+    /// object such as a money amount can equal an unrelated new object by coincidence.
     /// </summary>
     private static IEnumerable<JsonView> Removed(JsonView value, HashSet<JsonView> used) =>
         value.Type?.Kind == JsonTypeInfoKind.Object && !used.Contains(value) ? [value] : value.Children.SelectMany(child => Removed(child, used));
@@ -94,7 +97,8 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
     {
         var unknown = Array.FindAll(origin?.Unknown ?? [], property => !value.Members.ContainsKey(property.Name));
 
-        // An unknown first property may be a type discriminator, which must stay first, unless this release writes one.
+        // If the stored object starts with an unknown property, that property may be a type discriminator and must stay first. The
+        // exception is a replacement that has its own discriminator.
         var leading = unknown is [var first, ..] && origin?.Json.EnumerateObject().First().Name == first.Name
             && (value.Members.Count == 0 || value.Type is null || value.Type.Find(value.Members.GetAt(0).Key) is not null) ? 1 : 0;
         writer.WriteStartObject();

@@ -18,15 +18,16 @@ internal abstract class ValueCodec(DatumFormat format)
     public abstract Type Type { get; }
 
     /// <summary>
-    /// The postcard form of a type that may have several encodings of one value, or appended members; otherwise null. Replicas need it to
-    /// compare values as Rust nodes and older versions of this library do. See <see cref="ValueComparison"/>.
+    /// The normalizer that <see cref="ValueComparison"/> applies before it compares values, or null if only raw bytes are compared. It is
+    /// set for postcard types whose values can have several encodings or additional trailing fields. Normalizing gives the same comparison
+    /// results as on Rust nodes and older Mosaik versions.
     /// </summary>
     public virtual ValueForm? ComparedForm => null;
 
     /// <summary>The postcard converter of the values; null for any other format.</summary>
     public virtual PostcardConverter? Converter => null;
 
-    /// <summary>The layout of the keys and the values; null if there is nothing to describe.</summary>
+    /// <summary>Returns the layout (schema) of the key and value types, or null if the types need none.</summary>
     public virtual Layout? LayoutWith((string, LayoutUse, PostcardConverter)[] keys) =>
         Layout.OfTypesWithMembers(Converter is { } converter ? [.. keys, ("value", LayoutUse.Value, converter)] : keys);
 
@@ -40,7 +41,7 @@ internal abstract class ValueCodec(DatumFormat format)
         var codec => new CustomValues<T>(format, codec, store),
     };
 
-    /// <summary>Whether this release can decode a value.</summary>
+    /// <summary>Whether the bytes can be decoded as the value type.</summary>
     public abstract bool CanDecode(ReadOnlySpan<byte> bytes);
 }
 
@@ -53,7 +54,9 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <inheritdoc/>
     public sealed override Type Type => typeof(T);
 
-    /// <summary>Whether every value has exactly one encoding in every release, so that equal bytes and equal values are the same thing.</summary>
+    /// <summary>
+    /// Whether every value has exactly one encoding in all application versions, so that values can be compared by their bytes.
+    /// </summary>
     public virtual bool HasOneEncoding => false;
 
     /// <summary>Encodes a value, and throws if the bytes cannot be decoded to the same value.</summary>
@@ -76,47 +79,50 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     public abstract bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value);
 
     /// <summary>Decodes a value into a new object.</summary>
-    /// <exception cref="CollectionDecodingException">This release cannot decode it.</exception>
+    /// <exception cref="CollectionDecodingException">The bytes cannot be decoded as the value type.</exception>
     public T Decode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out var value) ? value : throw Undecodable(bytes, null);
 
     /// <summary>Decodes the value of a key into a new object.</summary>
-    /// <exception cref="CollectionDecodingException">This release cannot decode it.</exception>
+    /// <exception cref="CollectionDecodingException">The bytes cannot be decoded as the value type.</exception>
     public T Decode<TKey>(ReadOnlySpan<byte> bytes, TKey key) => TryDecode(bytes, out var value) ? value : throw Undecodable(bytes, key);
 
     /// <inheritdoc/>
     public override bool CanDecode(ReadOnlySpan<byte> bytes) => TryDecode(bytes, out _);
 
-    /// <summary>The error for bytes that <see cref="TryDecode"/> has rejected.</summary>
+    /// <summary>Creates the exception for bytes that <see cref="TryDecode"/> has rejected.</summary>
     /// <param name="bytes">The stored value.</param>
-    /// <param name="key">Its key or index; null for a single value.</param>
+    /// <param name="key">The value's key or index, or null if the collection holds a single value.</param>
     public CollectionDecodingException Undecodable(ReadOnlySpan<byte> bytes, object? key) =>
         new(store, key, typeof(T), Format, WhyUndecodable(bytes));
 
     /// <summary>
-    /// Whether stored bytes represent the same value as <paramref name="encoded"/>, ignoring members that this release does not know.
+    /// Whether stored bytes represent the same value as <paramref name="encoded"/>, ignoring fields that this application version does not
+    /// declare.
     /// </summary>
-    /// <param name="stored">Bytes that any release may have written.</param>
+    /// <param name="stored">The stored bytes, which any application version may have written.</param>
     /// <param name="encoded">A result of <see cref="Encode"/>.</param>
     public bool IsEquivalent(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => stored.SequenceEqual(encoded)
         || (!HasOneEncoding && TryDecode(stored, out var value) && IsEquivalent(value, stored, encoded));
 
-    /// <summary>Adds to a replacement the members of the stored value that this release does not know.</summary>
+    /// <summary>Copies unknown fields, which another application version has written, from the stored value into its replacement.</summary>
     /// <param name="stored">The value that is being replaced.</param>
     /// <param name="replacement">A result of <see cref="Encode"/>.</param>
     public virtual byte[] KeepUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement) => replacement;
 
-    /// <summary>Whether two values have the same runtime type. Members that were added to one union case do not belong to another.</summary>
+    /// <summary>Whether two values have the same runtime type. Unknown fields must not be copied between different derived types.</summary>
     protected static bool AreSameCase(T one, T other) => one is not null && one.GetType() == other?.GetType();
 
-    /// <summary>Throws if the copy that was decoded from the bytes of a value differs from it.</summary>
+    /// <summary>Throws if a value has not survived the round trip, that is, if its decoded copy differs from the original.</summary>
     protected virtual void RequireSame(T value, T copy, byte[] bytes) => RoundTrip.Require(value, copy, bytes, Write);
 
     /// <summary>Encodes a value without checking the result.</summary>
     protected abstract byte[] Write(T value);
 
-    /// <summary>Whether a value, which was decoded from the stored bytes, is the one with the given encoding.</summary>
+    /// <summary>
+    /// Whether <paramref name="value"/>, which was decoded from <paramref name="stored"/>, equals the value in <paramref name="encoded"/>.
+    /// </summary>
     protected abstract bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded);
 
-    /// <summary>Why <see cref="TryDecode"/> rejects some bytes.</summary>
+    /// <summary>Returns an exception that explains why <see cref="TryDecode"/> rejects the bytes.</summary>
     protected abstract Exception WhyUndecodable(ReadOnlySpan<byte> bytes);
 }

@@ -1,18 +1,21 @@
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
-/// Decides whether a compare-exchange finds its expected value (docs/protocol/collections.md#comparing-values). Every replica must get the
-/// same result, whichever release of the application and of this library it runs.
+/// Compares the stored and expected values of a compare-exchange (docs/protocol/collections.md#comparing-values). Every replica must get
+/// the same result, regardless of its application version and Mosaik version.
 /// </summary>
 internal static class ValueComparison
 {
-    /// <summary>Follows a compare-exchange whose writer sent the complete stored bytes, including members that it does not know.</summary>
+    /// <summary>
+    /// A byte appended to a compare-exchange command to indicate that the expected value is complete: the writer has not dropped unknown
+    /// trailing fields.
+    /// </summary>
     public const byte CompleteMark = 0x1A;
 
-    /// <summary>Whether the stored value is the expected one.</summary>
+    /// <summary>Whether the stored value equals the expected value.</summary>
     /// <param name="stored">The stored bytes.</param>
-    /// <param name="expected">The bytes in the command.</param>
-    /// <param name="form">See <see cref="ValueCodec.ComparedForm"/>; null = only equal bytes match.</param>
+    /// <param name="expected">The expected bytes from the command.</param>
+    /// <param name="form">Normalizes both values (<see cref="ValueCodec.ComparedForm"/>). If null, only identical bytes match.</param>
     /// <param name="isComplete">Whether the command has <see cref="CompleteMark"/>.</param>
     public static bool Matches(ReadOnlySpan<byte> stored, ReadOnlySpan<byte> expected, ValueForm? form, bool isComplete)
     {
@@ -21,11 +24,12 @@ internal static class ValueComparison
         if (form is null)
             return false;
 
-        // Rust writes hash maps in any order, and older nodes sort them before they compare. Bytes from .NET pass through unchanged.
+        // Rust nodes serialize hash maps in arbitrary order, and older .NET nodes sort the entries before comparing. Normalize to get the
+        // same result. Values written by .NET are already normalized.
         stored = form.Normalize(stored);
         expected = form.Normalize(expected);
 
-        // Older nodes cut values after the last member that they know, and then compare what is left.
+        // Older nodes drop unknown trailing fields before they compare, so a matching prefix is enough for their commands.
         return isComplete ? stored.SequenceEqual(expected) : stored.StartsWith(expected) || expected.StartsWith(stored);
     }
 }

@@ -3,8 +3,9 @@ using Mosaik.Postcard;
 namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
-/// One call of compare-exchange. Replicas compare bytes, but the stored bytes may come from another release or from a codec that is not
-/// canonical. The caller's node therefore compares the values, and sends the stored bytes as the expected ones.
+/// The state of one compare-exchange call. Replicas compare bytes, but equal values can have different bytes if another application version
+/// wrote them or the codec is not canonical. The calling node therefore compares the decoded values itself. If they are equal, it sends the
+/// stored bytes as the expected value.
 /// </summary>
 internal sealed class ValueExchange<T>
 {
@@ -20,15 +21,15 @@ internal sealed class ValueExchange<T>
         Replacement = _replacement = Encode(replacement);
     }
 
-    /// <summary>The expected bytes of the next attempt; null = no value.</summary>
+    /// <summary>The expected bytes for the next attempt, or null if the value is expected to be absent.</summary>
     public byte[]? Expected { get; private set; }
 
-    /// <summary>The new bytes of the next attempt; null = no value.</summary>
+    /// <summary>The new bytes for the next attempt, or null to remove the value.</summary>
     public byte[]? Replacement { get; private set; }
 
-    /// <summary>Prepares an attempt against the stored bytes, if they hold the expected value and were not the target of the last attempt.</summary>
-    /// <param name="stored">The bytes on this node; null = no value.</param>
-    /// <returns>Whether there is a new attempt to make.</returns>
+    /// <summary>Sets <see cref="Expected"/> to the stored bytes, if they are a different encoding of the expected value.</summary>
+    /// <param name="stored">The bytes stored on this node, or null if there is no value.</param>
+    /// <returns>True if <see cref="Expected"/> has changed, so that another attempt may succeed.</returns>
     public bool TryTarget(byte[]? stored)
     {
         if (stored is null || _expected is null || stored.AsSpan().SequenceEqual(Expected) || !_values.IsEquivalent(stored, _expected))

@@ -5,7 +5,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Protocol;
 
-/// <summary>Validates and canonicalizes the postcard encoding of a key, priority or value, so that members can compare its bytes.</summary>
+/// <summary>
+/// Validates and canonicalizes the postcard encoding of a key, priority or value, so that replicas can compare the encoded bytes.
+/// </summary>
 /// <param name="bits">The bit width of an integer type, <see cref="ByteArray"/> for a byte array, or 0 for any other type.</param>
 internal abstract class ValueForm(int bits)
 {
@@ -16,8 +18,8 @@ internal abstract class ValueForm(int bits)
     private const byte ContinuationBit = 0x80;
 
     /// <summary>
-    /// A fast check for canonical integers and byte arrays. If it returns false, call <see cref="TryCanonicalize"/>. It is not generic, so
-    /// that it runs optimized right after process start.
+    /// A fast check for canonical integers and byte arrays. If it returns false, call <see cref="TryCanonicalize"/>. The method is
+    /// non-generic so that it runs as optimized code immediately after process start.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public bool IsCanonical(ReadOnlySpan<byte> bytes)
@@ -41,7 +43,7 @@ internal abstract class ValueForm(int bits)
     }
 
     /// <summary>
-    /// Converts a received key to its canonical form: shortest varints, and no trailing bytes. Members compare and sort encoded keys, so
+    /// Converts a received key to its canonical form: shortest varints, and no trailing bytes. Replicas compare and sort encoded keys, so
     /// each key must have exactly one encoding.
     /// </summary>
     /// <param name="bytes">The bytes from a command or a snapshot.</param>
@@ -50,12 +52,13 @@ internal abstract class ValueForm(int bits)
     public abstract bool TryCanonicalize(ReadOnlySpan<byte> bytes, out ReadOnlySpan<byte> canonical);
 
     /// <summary>
-    /// A value with its known members in canonical form, followed by its other bytes. A value that is canonical already, or that this
-    /// release cannot decode, is returned unchanged. So the result does not depend on the release for any value that .NET has written.
+    /// Re-encodes the fields that the local type declares in canonical form, and keeps any trailing bytes. A value that is already
+    /// canonical or cannot be decoded is returned unchanged. .NET nodes write only canonical values, so all application versions get the
+    /// same result for those values.
     /// </summary>
     public abstract ReadOnlySpan<byte> Normalize(ReadOnlySpan<byte> value);
 
-    /// <summary>Produces the hash input that Rust members use for a value; null if it is unknown.</summary>
+    /// <summary>A function that produces the bytes that Rust nodes hash for a value, or null if those bytes are unknown for this type.</summary>
     public abstract HashInputWriter? RustHashInput { get; }
 }
 
@@ -66,7 +69,8 @@ internal sealed class ValueForm<T>() : ValueForm(BitsOf())
     public static ValueForm<T> Instance { get; } = new();
 
     /// <summary>
-    /// Whether every encoded value can be decoded. This holds for numbers, strings, bytes and ids, which run no application code.
+    /// Whether every encoded value is guaranteed to decode. This holds for numbers, strings, byte arrays and ids, because decoding them
+    /// runs no application code.
     /// </summary>
     public static bool IsPlain { get; } = typeof(T).IsPrimitive || typeof(T) == typeof(string) || typeof(T) == typeof(byte[])
         || (typeof(T).IsValueType && typeof(T).Namespace == typeof(PeerId).Namespace);
@@ -121,7 +125,10 @@ internal sealed class ValueForm<T>() : ValueForm(BitsOf())
 
     public T Decode(ReadOnlySpan<byte> bytes) => Converter.Decode(bytes);
 
-    /// <summary>Encodes a value and verifies that it decodes, because a constructor that rejects it would fail on every node.</summary>
+    /// <summary>
+    /// Encodes a value and verifies that it can be decoded. Otherwise, a value that the type's constructor rejects would be unreadable on
+    /// every node.
+    /// </summary>
     public byte[] Encode(T value)
     {
         var bytes = Converter.Encode(in value);

@@ -15,7 +15,8 @@ namespace Mosaik.Collections.Driver;
 /// </summary>
 internal sealed class CollectionInstance(ServiceDefinition definition, CollectionOptions options) : ServiceInstance(definition)
 {
-    // The number of open writers that may lead, by the factor of their leadership preference.
+    // Counts the open writer handles that allow this node to lead, keyed by LeadershipPreference.Factor. A lower factor means more willing
+    // to lead.
     private readonly SortedDictionary<int, int> _writersByFactor = [];
     private CollectionState _state = CollectionState.Empty;
     private int _lowestFactor;
@@ -39,13 +40,13 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>Blocks calls until the collection's migration is complete; null if it has none.</summary>
     public MigrationGate? Gate { get; init; }
 
-    /// <summary>The state machine of a kind that has its own; otherwise null.</summary>
+    /// <summary>The custom state machine of a data type such as a table, or null for an ordinary collection.</summary>
     public ICustomMachine? Custom { get; set; }
 
     /// <summary>Runs the migration; null if there is none.</summary>
     public Migrator? Migrator { get; set; }
 
-    /// <summary>Whether the collection's migration is not known to be complete.</summary>
+    /// <summary>Whether the collection has a migration that may still be incomplete.</summary>
     public bool IsMigrating => Gate is { IsOpen: false };
 
     /// <summary>The latest state, which may be <see cref="CollectionState.Unloaded"/>.</summary>
@@ -55,8 +56,8 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public CollectionState State => Published is var state && state != CollectionState.Unloaded ? state : ThrowUnloaded();
 
     /// <summary>
-    /// The preference of the writer that is most willing to lead. Without such a writer, the node leads only as a stand-in. A group with a
-    /// quorum needs every voter, so it always uses the normal preference.
+    /// The node's leadership preference, taken from the writer handle that is most willing to lead. Without such a handle, the node leads
+    /// only if no writer can. A group with a quorum needs every voter, so it always uses the normal preference.
     /// </summary>
     public LeadershipPreference Preference => options.Safety.Digest is not null ? LeadershipPreference.Normal
         : Volatile.Read(ref _lowestFactor) is > 0 and var factor ? LeadershipPreference.Reluctant(factor)
@@ -70,8 +71,8 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public OfflineWarnings Warnings { get; set; } = null!; // set before the instance is shared
 
     /// <summary>
-    /// The suspension that makes the state unfit for reading; null if there is none. A member that is rejoining keeps serving the items
-    /// that it has, as it does during a partition, unless their history was replaced.
+    /// The group's current suspension if it prevents reads; otherwise, null. A member that is suspended while it rejoins keeps serving its
+    /// existing items, as it does during a partition, unless its history has been replaced.
     /// </summary>
     public GroupSuspension? BlockingSuspension =>
         Group.When.Status.Current.Suspension is { } suspension

@@ -51,7 +51,7 @@ internal sealed class CollectionMachine(
         replica.Apply(commands, new LogCursor(context.Term, context.Committed.Index.Next), replies);
 
     /// <inheritdoc/>
-    /// <remarks>Only a collection with a quorum is reset, when its history is discarded in favor of another.</remarks>
+    /// <remarks>Called only for a collection with a quorum, when this member discards its log history to adopt a different history.</remarks>
     public void Reset() => replica.Install(default, LogCursor.Zero, new Installation(default, []));
 
     /// <inheritdoc/>

@@ -7,7 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>The instruments <c>mosaik.collections.*</c> of one collection. Also logs its snapshot transfers.</summary>
+/// <summary>Records the <c>mosaik.collections.*</c> metrics of one collection, and logs its snapshot transfers.</summary>
 internal sealed class CollectionMetrics : ISnapshotSyncObserver
 {
     private readonly GuardedGauge _size;
@@ -41,14 +41,16 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
         GuardedCounter.Initialize(_labels, _offered, _sessions, _bytes, _merged, _mergeConflicts);
     }
 
-    /// <summary>Returns a function that adds to a further counter, with the labels of this collection.</summary>
+    /// <summary>Registers an additional counter, and returns a function that increments it with this collection's labels.</summary>
     public Action<long> AddCounter(GuardedCounter counter)
     {
         GuardedCounter.Initialize(_labels, counter);
         return amount => counter.Add(amount, _labels);
     }
 
-    /// <summary>Updates the group label, because the node may have joined the collection under another id.</summary>
+    /// <summary>
+    /// Updates the group label. The group id can change after opening if the node joins an existing group with a different id.
+    /// </summary>
     public void UpdateGroupId(GroupId group)
     {
         if (group != _group)

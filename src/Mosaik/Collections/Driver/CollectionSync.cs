@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>The state sync of collections, which sends snapshots to lagging members.</summary>
+/// <summary>Configures a collection's group to bring lagging members up to date with snapshots.</summary>
 internal sealed class CollectionSync(UniqueId signature, Replica replica, SnapshotSyncOptions options) : ISyncSchemeSource
 {
     /// <inheritdoc/>

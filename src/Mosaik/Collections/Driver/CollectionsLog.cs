@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>What collections log: event ids 5xxx.</summary>
+/// <summary>The log messages of collections (event ids 5xxx).</summary>
 internal static partial class CollectionsLog
 {
     [LoggerMessage(5000, LogLevel.Information,

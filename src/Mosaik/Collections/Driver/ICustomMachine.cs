@@ -2,18 +2,23 @@ using Mosaik.Groups;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>The state machine of a data type that uses the handles of collections, but has its own commands and revisions.</summary>
+/// <summary>
+/// The state machine of a data type, such as a table, that builds on collection handles but defines its own commands and revisions.
+/// </summary>
 internal interface ICustomMachine : IStateMachine<byte[], Unit, Unit, bool>
 {
-    /// <summary>Completes when the loops have exited, after the group has stopped.</summary>
+    /// <summary>A task that completes when the group has stopped and the state machine's background loops have exited.</summary>
     Task Completion { get; }
 
-    /// <summary>Starts the loops, once the instance has its group.</summary>
+    /// <summary>Starts the background loops. Called after the group has been created.</summary>
     void Start();
 
     /// <inheritdoc cref="Services.Driver.ServiceInstance.BeforeLeavingAsync"/>
     Task BeforeLeavingAsync();
 
-    /// <summary>Returns a function that applies a command to an empty replica, and counts its items.</summary>
+    /// <summary>
+    /// Creates an empty scratch replica for a migration's dry run. The returned function applies a command to that replica and returns the
+    /// resulting item count.
+    /// </summary>
     Func<byte[], int> CreateScratch();
 }

@@ -5,16 +5,22 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Collections.Driver;
 
-/// <summary>The items of a collection as rows of text, for a data browser. Every part of an item is a column.</summary>
-/// <param name="parts">For each part: its role, the wire name of its type, and its converter if it uses postcard.</param>
+/// <summary>
+/// Renders the items of a collection as rows of text, for the data browser. Each part of an item, such as its key or value, is a column.
+/// </summary>
+/// <param name="parts">
+/// For each part: the column name, the wire name of the part's type, and the postcard converter (null for other formats).
+/// </param>
 internal sealed class ItemTable(IReadOnlyList<(string Role, string TypeName, PostcardConverter? Converter)> parts)
 {
     public const int PageRows = 50;
 
-    /// <summary>A longer cell is truncated, but searched in full.</summary>
+    /// <summary>The maximum displayed length of a cell. Searches still use the full text.</summary>
     public const int MaxCellLength = 2000;
 
-    /// <summary>One page examines at most this many items, and stops after this many bytes, so that a search cannot occupy the node.</summary>
+    /// <summary>
+    /// The maximum number of items examined for one page. Together with the byte limit below, it keeps a search from overloading the node.
+    /// </summary>
     public const int MaxScannedItems = 20_000;
 
     private const int MaxScannedBytes = 16 * 1024 * 1024;
@@ -24,10 +30,10 @@ internal sealed class ItemTable(IReadOnlyList<(string Role, string TypeName, Pos
 
     public IEnumerable<string> Columns => parts.Select(static part => part.Role);
 
-    /// <summary>Returns the next rows that contain a text in any column, ignoring case.</summary>
+    /// <summary>Returns the next page of rows that contain the search string in any column, ignoring case.</summary>
     /// <param name="state">The collection.</param>
     /// <param name="start">The position of the first item to examine.</param>
-    /// <param name="search">The text; empty for all rows.</param>
+    /// <param name="search">The search string. An empty string matches all rows.</param>
     /// <returns>The rows with their positions, and the position at which the next page starts, or null at the end.</returns>
     public (List<(int Position, string[] Cells)> Rows, int? Next) Read(CollectionState state, int start, string search)
     {

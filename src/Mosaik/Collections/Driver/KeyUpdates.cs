@@ -11,12 +11,15 @@ namespace Mosaik.Collections.Driver;
 /// </summary>
 /// <param name="context">The node's clock and scheduler.</param>
 /// <param name="read">Returns the encoded local value of a key, or null if the key is absent.</param>
-/// <param name="exchange">Executes the CAS and returns whether it succeeded. A retry is a no-op if the last argument returns true.</param>
+/// <param name="exchange">
+/// Executes the CAS and returns whether it succeeded. Its last argument is called before a lost command is resent; if that callback returns
+/// true, a no-op is sent instead.
+/// </param>
 internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?> read, Func<TKey, byte[]?, byte[]?, Func<bool>?, ValueTask<bool>> exchange)
 {
     /// <summary>
-    /// The leader sees its commits first, so it wins every CAS on a key that it keeps changing. To prevent starvation, a node that has kept
-    /// winning for this long pauses for a few round trips.
+    /// The leader learns of commits before the followers do, so it would win every CAS on a key that it updates continuously. To prevent
+    /// starvation, a node whose updates of a key have succeeded back to back for this long pauses for a few round trips.
     /// </summary>
     private static readonly TimeSpan MaxStreakDuration = TimeSpan.FromMilliseconds(100);
 
@@ -29,7 +32,7 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
     /// <summary>Changes the value of a key.</summary>
     /// <param name="key">The key.</param>
     /// <param name="change">Maps the old encoded value to the new one, where null means absent. It may be called several times.</param>
-    /// <param name="cancellationToken">Withdraws the update, unless it is in flight.</param>
+    /// <param name="cancellationToken">Cancels the update, unless it is already in flight.</param>
     /// <returns>The value that <paramref name="change"/> produced.</returns>
     public ValueTask<byte[]?> UpdateAsync(TKey key, Func<byte[]?, byte[]?> change, CancellationToken cancellationToken)
     {
@@ -60,7 +63,7 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
         }
     }
 
-    /// <summary>Adds newly queued updates to the batch. If none remain, removes the key's queue and returns false.</summary>
+    /// <summary>Adds newly queued updates to the batch. If the batch is then empty, removes the key's queue and returns false.</summary>
     private bool TryFill(List<Update> batch, byte[] key)
     {
         batch.RemoveAll(static u => u.Done.IsCompleted || u.Token.IsCancellationRequested);
@@ -72,7 +75,9 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
         }
     }
 
-    /// <summary>Completes the updates, unless another write wins the race. Never throws.</summary>
+    /// <summary>
+    /// Tries to apply a batch with one CAS, and returns whether it succeeded. After a conflict, the updates stay pending. Never throws.
+    /// </summary>
     private async ValueTask<bool> TryExchangeAsync(TKey key, List<Update> batch)
     {
         try
@@ -80,7 +85,7 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
             var old = read(key);
             var value = batch.Aggregate(old, static (value, update) => update.Apply(value));
 
-            // A canceled update is not resent. The others then run again without it, as after a conflict.
+            // If any update is canceled, the batch's command is not resent. The remaining updates are then retried in a new CAS.
             var isWithdrawn = false;
             bool Withdraw() => isWithdrawn = batch.Exists(static u => u.Token.IsCancellationRequested);
             if (!await exchange(key, old, value, batch.Exists(static u => u.Token.CanBeCanceled) ? Withdraw : null).ConfigureAwait(false) || isWithdrawn)
@@ -119,8 +124,8 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
         public CancellationToken Token => token;
 
         /// <summary>
-        /// A callback that throws leaves the value unchanged. Its exception is reported only if the CAS confirms that it saw the current
-        /// value.
+        /// Runs the callback. If the callback throws, the value stays unchanged. The exception is reported only after the CAS succeeds,
+        /// because the callback may have thrown on a stale value.
         /// </summary>
         public byte[]? Apply(byte[]? value)
         {

@@ -10,10 +10,16 @@ namespace Mosaik.Collections.Driver;
 /// </summary>
 internal sealed class OfflineWarnings : IDisposable
 {
-    /// <summary>Longer than an election, and than the time that a first member waits for others.</summary>
+    /// <summary>
+    /// The time before an offline collection is reported. It exceeds both the election time and the time that the first member waits for
+    /// other members.
+    /// </summary>
     private static readonly TimeSpan WarningDelay = TimeSpan.FromSeconds(15);
 
-    /// <summary>Hundreds of groups that start together share the disk and the CPU, so their delay says nothing about the other nodes.</summary>
+    /// <summary>
+    /// The additional delay per group when many groups start together. They compete for the disk and the CPU, so a slow start does not
+    /// indicate a problem with other nodes.
+    /// </summary>
     private static readonly TimeSpan DelayPerGroup = TimeSpan.FromMilliseconds(100);
 
     private readonly CollectionInstance _instance;
@@ -30,7 +36,7 @@ internal sealed class OfflineWarnings : IDisposable
             static state => ((OfflineWarnings)state!).OnTimer(), this, WarningDelay, Timeout.InfiniteTimeSpan); // the state is this instance
     }
 
-    /// <summary>Called for a read without a state: either the read is too early, or nothing was written yet.</summary>
+    /// <summary>Called when a read sees the initial, empty state. Logs a warning if the collection has never been online.</summary>
     public void OnEmptyRead()
     {
         if (Volatile.Read(ref _hasWarnedOfRead) == 0 && !_instance.Group.HasBeenOnline && Interlocked.Exchange(ref _hasWarnedOfRead, 1) == 0)
@@ -43,7 +49,7 @@ internal sealed class OfflineWarnings : IDisposable
     {
         var group = _instance.Group;
         if (group.HasBeenOnline || !group.When.Authorized().IsMet || group.When.Status.Current.Suspension is not null)
-            return; // it came online, has stopped, or logs the cause itself
+            return; // the group came online, has stopped, or logs its own warning
         if (!_isExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var count)
         {
             _isExtended = true;

@@ -12,8 +12,8 @@ namespace Mosaik.Collections.Driver;
 /// index with a strong query, and waits until that index is applied here.
 /// </summary>
 /// <remarks>
-/// One query is in flight at a time. Callers that arrive meanwhile share the next query, never the current one: its answer may be older
-/// than a write that they have already seen acknowledged.
+/// Only one query is in flight at a time, and callers that arrive during that query share the next query. They cannot use the query in
+/// flight, because its result may predate a write that was acknowledged before their call.
 /// </remarks>
 /// <param name="instance">The collection.</param>
 /// <param name="context">The node's clock and scheduler.</param>
@@ -32,7 +32,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     private ObservedValue<GroupStatus> Status => instance.Group.When.Status;
 
     /// <summary>Waits until the local state is current.</summary>
-    /// <param name="timeout">How long to wait. While a leader is known, one query is always given time to complete.</param>
+    /// <param name="timeout">How long to wait. If the group is online, the wait is at least the group's query timeout.</param>
     /// <param name="cancellationToken">Cancels this caller's wait only.</param>
     public async ValueTask WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -62,7 +62,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         }
     }
 
-    // Under Safety.Available, a member that is not online may still hold another history with the same indexes.
+    // The index alone is not enough: under Safety.Available, an offline member may have a divergent log with the same indexes.
     private static bool HasApplied(GroupStatus status, LogIndex index) => status.IsOnline && status.Committed.Index >= index;
 
     private Completion<LogIndex> JoinNextRound()

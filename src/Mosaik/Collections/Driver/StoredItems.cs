@@ -9,8 +9,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections.Driver;
 
 /// <summary>
-/// Typed reads of stored items. Decoded objects may be cached, and are then shared by all readers. Values without references are decoded on
-/// every read, which is cheaper than boxing them.
+/// Decodes the keys and values of stored items. Decoded objects may be cached, and are then shared by all readers. Value types that contain
+/// no references are decoded on every read, which is cheaper than boxing them.
 /// </summary>
 internal static class StoredItems
 {
@@ -34,7 +34,7 @@ internal static class StoredItems
         }
     }
 
-    /// <summary>Decodes the value of an item. Returns false if this release cannot decode it.</summary>
+    /// <summary>Decodes the value of an item. Returns false if the bytes cannot be decoded as the value type.</summary>
     public static bool TryGetValue<T>(StoredItem item, int part, ValueCodec<T> values, [MaybeNullWhen(false)] out T value)
     {
         if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
@@ -102,7 +102,10 @@ internal static class StoredItems
         return true;
     }
 
-    /// <summary>Charges an object what its decoding has allocated, up to a limit that excludes a serializer's one-time setup.</summary>
+    /// <summary>
+    /// Caches a decoded object, and estimates its size as the bytes allocated during decoding. The estimate is capped, because the first
+    /// decoding also includes the serializer's one-time setup.
+    /// </summary>
     private static void Offer(DecodedValues? cache, StoredItem item, bool isKey, object? value, long allocatedBefore)
     {
         if (value is not null)

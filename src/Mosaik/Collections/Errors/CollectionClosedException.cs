@@ -14,7 +14,7 @@ public sealed class CollectionClosedException : NetworkClosedException
         : base($"The collection {store:N} was closed on this node, or the node is stopping.{TextOf(cause.Outcome)}", cause) =>
         (StoreId, Outcome) = (store, cause.Outcome);
 
-    /// <summary>For a cache, which has no group.</summary>
+    /// <summary>Creates the exception without an inner group exception, for example for a cache.</summary>
     internal CollectionClosedException(StoreId store)
         : base($"The collection {store:N} was closed on this node, or the node is stopping.", null) => StoreId = store;
 
@@ -30,7 +30,7 @@ public sealed class CollectionClosedException : NetworkClosedException
     /// <summary>Gets whether the write may have been applied, or null if the call was not a write.</summary>
     public OfflineOutcome? Outcome { get; }
 
-    /// <summary>For a read of a collection that has failed on this node.</summary>
+    /// <summary>Creates the exception for a read of a collection that has failed on this node.</summary>
     internal static CollectionClosedException Failed(StoreId store, Exception cause) =>
         new(store, $"The collection {store:N} cannot be read, because it has failed on this node: {(cause.InnerException ?? cause).Message}", cause);
 

@@ -1,11 +1,13 @@
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>The items of one leaf in serialized form. They become objects when the leaf is first read or copied.</summary>
+/// <summary>
+/// The items of one B+tree leaf, packed together in serialized form. Item objects are created only when the leaf is first read or copied.
+/// </summary>
 internal interface IPackedItems
 {
-    /// <summary>One bit for each slot of the leaf whose item is packed.</summary>
+    /// <summary>A bit mask of the leaf's slots that hold packed items.</summary>
     int SlotMask { get; }
 
-    /// <summary>Writes the items to their slots. Every call writes the same objects, on whichever thread it runs.</summary>
+    /// <summary>Stores the item objects in their slots. This method is thread-safe, and every call stores the same instances.</summary>
     void Unpack(Span<object?> slots);
 }

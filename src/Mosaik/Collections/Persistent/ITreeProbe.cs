@@ -8,7 +8,8 @@ internal interface ITreeProbe<in T>
     ulong Rank { get; }
 
     /// <summary>
-    /// Compares the key with an item of the same rank: negative if the key sorts first, positive if it sorts last, 0 for a match.
+    /// Compares the search key with an item of the same rank. The result is negative if the key sorts before the item, positive if it sorts
+    /// after the item, and 0 for a match.
     /// </summary>
     int CompareTo(T item);
 }

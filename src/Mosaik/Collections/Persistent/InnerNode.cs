@@ -2,7 +2,10 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>An inner node of a tree. Its children have equal height, and it stores the item count of each child's subtree.</summary>
+/// <summary>
+/// An inner node of a copy-on-write B+tree. All its children have the same height. For each child, it stores the number of items in the
+/// subtree and the rank (64-bit sort key) of the first item.
+/// </summary>
 internal sealed class InnerNode(object owner) : TreeNode(owner)
 {
     private NodeCounts _counts;
@@ -13,7 +16,7 @@ internal sealed class InnerNode(object owner) : TreeNode(owner)
 
     public TreeNode Child(int at) => Unsafe.As<TreeNode>(this[at]); // the slots of an inner node hold only nodes
 
-    /// <summary>Returns a child that this node's owner may modify, copying the child if it is shared.</summary>
+    /// <summary>Returns a child that may be modified. A child that is shared with another version of the tree is copied first.</summary>
     public TreeNode MutableChild(int at)
     {
         var child = Child(at);

@@ -9,7 +9,9 @@ internal struct NodeSlots
     private object? _first;
 }
 
-/// <summary>The ranks of a node's slots. They are contiguous, so that a search reads no other memory.</summary>
+/// <summary>
+/// The ranks (64-bit sort keys) of a node's slots. They are stored contiguously, so that a search does not have to dereference the items.
+/// </summary>
 [InlineArray(TreeNode.Capacity)]
 internal struct NodeRanks
 {

@@ -8,8 +8,8 @@ namespace Mosaik.Collections.Persistent;
 /// key if its items are sorted by rank (a 64-bit sort key, such as the hash of a map key).
 /// </summary>
 /// <remarks>
-/// Versions share their common nodes. A lookup by index or key, and the first item of a range, cost O(log n); each further item costs O(1).
-/// The default value is the empty tree.
+/// Versions of a tree share their unchanged nodes. A lookup by index or key costs O(log n). Enumerating a range costs O(log n) for the
+/// first item and O(1) for each further item. The default value is the empty tree.
 /// </remarks>
 /// <typeparam name="T">The items.</typeparam>
 internal readonly struct Tree<T>(TreeNode root)

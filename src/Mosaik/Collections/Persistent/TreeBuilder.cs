@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Collections.Persistent;
 
 /// <summary>
-/// Bulk-loads a tree from items in order. It fills the leaves one by one and adds each full node to its parent, so an item costs little
-/// more than in a list.
+/// Bulk-loads a B+tree from items that are already in order. It fills the leaves one by one and adds each full node to its parent, so
+/// adding an item is almost as cheap as appending to a list.
 /// </summary>
 /// <remarks>Not thread-safe. An instance builds one tree.</remarks>
 /// <typeparam name="T">The items.</typeparam>
@@ -21,7 +21,7 @@ internal sealed class TreeBuilder<T>
 
     public int Count { get; private set; }
 
-    /// <summary>Appends an item, or with null a slot for an item that <see cref="Pack"/> supplies.</summary>
+    /// <summary>Appends an item with its rank (sort key). A null item reserves a slot, which <see cref="Pack"/> fills later.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Add(ulong rank, T? item)
     {
@@ -35,7 +35,9 @@ internal sealed class TreeBuilder<T>
         Count++;
     }
 
-    /// <summary>Supplies the missing items of the last leaf, once it is full or the last item has been added.</summary>
+    /// <summary>
+    /// Supplies the serialized items for the reserved slots of the current leaf. Call it when that leaf is full, and after the last item.
+    /// </summary>
     public void Pack(IPackedItems items) => _leaf.Pack(items);
 
     /// <summary>Returns the tree. No items can be added afterwards.</summary>

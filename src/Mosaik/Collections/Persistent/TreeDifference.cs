@@ -1,12 +1,16 @@
 namespace Mosaik.Collections.Persistent;
 
-/// <summary>Compares two versions of a tree, in time proportional to the nodes that they do not share.</summary>
+/// <summary>
+/// Compares two versions of a copy-on-write tree. Shared subtrees are skipped, so the cost is proportional to the number of changed nodes.
+/// </summary>
 internal static class TreeDifference
 {
     /// <summary>Returns the differences between two sorted trees, in sort order.</summary>
     /// <param name="before">The old tree.</param>
     /// <param name="after">The new tree.</param>
-    /// <param name="order">Orders items of equal rank. Items that compare as equal are reported as a replacement.</param>
+    /// <param name="order">
+    /// Orders items that have the same rank (64-bit sort key). An old and a new item that compare as equal are reported as one replacement.
+    /// </param>
     /// <typeparam name="T">The items.</typeparam>
     public static List<TreeChange<T>> Between<T>(Tree<T> before, Tree<T> after, Comparison<T> order)
         where T : class => [.. Enumerate(before, after, order)];
@@ -79,7 +83,7 @@ internal static class TreeDifference
         return comparison != 0 ? comparison : order(old.First, current.First);
     }
 
-    // Descend into subtrees of equal height and equal first item together, so that the walks stay aligned.
+    // If both subtrees have the same height and the same first item, descend into both, so that the two cursors stay aligned.
     private static void Descend<T>(ref TreeWalk<T> old, ref TreeWalk<T> current, int comparison)
         where T : class
     {

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Collections.Persistent;
 
-// Splitting and concatenating trees, in O(log n). Only weighing the removed items depends on their number.
+// Removes a range by splitting and concatenating trees, in O(log n). If Weight is tracked, updating it also visits each removed item.
 internal sealed partial class TreeEditor<T>
 {
     public void RemoveRange(int start, int length)
@@ -63,7 +63,8 @@ internal sealed partial class TreeEditor<T>
     }
 
     /// <summary>
-    /// The index is strictly inside the node, so neither result is empty. Underfull nodes arise only at the edges of the results.
+    /// Splits a subtree before an index. The index must be strictly inside the subtree, so that neither half is empty. Only nodes along the
+    /// cut can become underfull.
     /// </summary>
     private (TreeNode Left, TreeNode Right) SplitNode(TreeNode node, int index)
     {
@@ -91,8 +92,8 @@ internal sealed partial class TreeEditor<T>
     }
 
     /// <summary>
-    /// Joins adjacent subtrees of equal height into one or two nodes. Their facing edges become interior, so they are joined too, from the
-    /// leaves up. A node that is still underfull is merged with its neighbor.
+    /// Joins adjacent subtrees of equal height into one or two nodes. Underfull nodes are allowed only at the edges of a tree, so the nodes
+    /// along the seam are joined recursively, from the leaves up. A node that is still underfull is then merged with its neighbor.
     /// </summary>
     private (TreeNode One, TreeNode? Other) JoinNodes(TreeNode left, TreeNode right)
     {

@@ -3,27 +3,31 @@ using System.Runtime.CompilerServices;
 namespace Mosaik.Collections.Persistent;
 
 /// <summary>
-/// A copy-on-write editor of a tree. It modifies nodes in place unless a frozen version shares them, so a batch of changes costs little
-/// more than in a mutable tree, and <see cref="Freeze"/> copies nothing.
+/// A copy-on-write editor of a B+tree. It modifies nodes in place unless they are shared with a frozen version. A batch of changes is
+/// therefore almost as cheap as in a mutable tree, and <see cref="Freeze"/> copies nothing.
 /// </summary>
 /// <remarks>
 /// <para>Every node is at least half full, except on the left and right edges. This exception lets appends and prepends fill their leaves
 /// completely.</para> <para>The editor is not thread-safe. Frozen versions are.</para>
 /// </remarks>
 /// <typeparam name="T">The items.</typeparam>
-/// <param name="weigh">Returns the weight of an item; null if <see cref="Weight"/> is not needed.</param>
+/// <param name="weigh">Returns the weight of an item, such as its size in bytes. It may be null if <see cref="Weight"/> is not needed.</param>
 internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
     where T : class
 {
     private TreeNode _root = TreeNode.Empty;
     private object _owner = new();
 
-    // Fast path for appends: the last leaf, and the number of its items that its ancestors' counts do not include yet.
+    // Fast path for appends: items go directly into _lastLeaf, and updating the ancestors' counts is deferred. _uncounted is the number of
+    // deferred items.
     private TreeNode? _lastLeaf;
     private int _uncounted;
     private long? _weight;
 
-    /// <summary>The sum of the items' weights. The first read after a <see cref="Reset"/> visits every item, and changes then keep it current.</summary>
+    /// <summary>
+    /// The sum of the items' weights. The first read after a <see cref="Reset"/> visits every item. After that, the sum is updated
+    /// incrementally.
+    /// </summary>
     public long Weight
     {
         get => _weight ??= WeightOf(Current);
@@ -210,7 +214,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
         }
     }
 
-    /// <summary>Inserts below a mutable node. Returns the new right sibling if the node was split.</summary>
+    /// <summary>Inserts an item into the subtree of a mutable node. Returns the new right sibling if the node was split.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private TreeNode? Insert(TreeNode node, in TreePath path, int level, ulong rank, T item, bool isFirst, bool isLast)
     {
@@ -232,7 +236,8 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
             return null;
         }
 
-        // At the edges, keep the existing items together, because further appends or prepends will not reach their node.
+        // Normally, split the node in half. For an append or prepend, leave the existing items in one full node, because further appends or
+        // prepends would never fill a half-empty node.
         var kept = TreeNode.MinLength;
         if (isLast && at == TreeNode.Capacity)
             kept = TreeNode.Capacity;

@@ -4,8 +4,9 @@ namespace Mosaik.Collections.Persistent;
 
 /// <summary>A leaf of a B+tree, whose slots hold items. In the subclass <see cref="InnerNode"/>, they hold child nodes.</summary>
 /// <remarks>
-/// Each slot has a rank: that of its item, or of the first item in its subtree. Only the editor whose token is the node's owner may modify
-/// the node. Other editors must copy it first.
+/// Each slot has a rank, which is the 64-bit sort key of the slot's item or of the first item in the slot's subtree. Nodes are
+/// copy-on-write: only the editor that owns a node may modify it, and other editors must copy it first. A leaf can be packed, which means
+/// that its items stay serialized until they are first accessed.
 /// </remarks>
 internal class TreeNode(object? owner)
 {
@@ -24,7 +25,8 @@ internal class TreeNode(object? owner)
     private volatile bool _isPacked;
 
     /// <summary>
-    /// The token of the editor that may change the node, or the <see cref="IPackedItems"/> of a leaf that has not been unpacked.
+    /// The token of the editor that may modify the node. While a leaf is packed, this property holds its <see cref="IPackedItems"/>
+    /// instead.
     /// </summary>
     public object? Owner => _owner;
 
@@ -46,7 +48,10 @@ internal class TreeNode(object? owner)
     /// <summary>The item or child in a used slot.</summary>
     public object this[int at] => _slots[at] ?? Unpacked()._slots[at]!; // unpacking fills every used slot
 
-    /// <summary>Sums the weights of the items in this subtree. The packed items of a leaf are weighed as one, and stay packed.</summary>
+    /// <summary>
+    /// Sums the weights of the items in this subtree. A leaf's packed items are passed to <paramref name="weigh"/> as a single object, so
+    /// they are not unpacked.
+    /// </summary>
     public long Weigh<T>(Func<T, int> weigh)
     {
         var packed = Packed;
@@ -62,7 +67,9 @@ internal class TreeNode(object? owner)
 
     public virtual TreeNode CreateEmpty(object owner) => new(owner);
 
-    /// <summary>Returns this node if <paramref name="owner"/> owns it, or else a copy that it owns.</summary>
+    /// <summary>
+    /// Returns this node if it belongs to <paramref name="owner"/>. Otherwise, returns a copy that belongs to <paramref name="owner"/>.
+    /// </summary>
     public TreeNode MutableFor(object owner)
     {
         if (ReferenceEquals(Owner, owner))
@@ -87,7 +94,7 @@ internal class TreeNode(object? owner)
         _slots[Length++] = item;
     }
 
-    /// <summary>Supplies the items of the empty slots, before the leaf is published.</summary>
+    /// <summary>Supplies serialized items for the slots that were appended as null. Call it before the leaf is visible to readers.</summary>
     public void Pack(IPackedItems items) => (_owner, _isPacked) = (items, true);
 
     public void Insert(int at, ulong rank, object slot)
@@ -125,7 +132,7 @@ internal class TreeNode(object? owner)
         source.Slots.Slice(start, length).CopyTo(((Span<object?>)_slots)[at..]);
     }
 
-    /// <summary>How many ranks are smaller than the given one.</summary>
+    /// <summary>Returns the number of slots whose rank is less than <paramref name="rank"/>.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int CountBelow(ulong rank)
     {
@@ -160,7 +167,8 @@ internal class TreeNode(object? owner)
         return this;
     }
 
-    // Several readers may run this concurrently. They write the same references, and the flag is cleared after the slots are filled.
+    // Several readers may run this concurrently. That is safe, because they all store the same references, and _isPacked is cleared only
+    // after the slots are filled.
     private void Unpack()
     {
         ((IPackedItems?)_owner)?.Unpack(_slots);

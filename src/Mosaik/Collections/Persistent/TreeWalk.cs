@@ -30,7 +30,7 @@ internal struct TreeWalk<T>
 
     public readonly ulong Rank => _path.Peek().Node.Ranks[_path.Peek().At];
 
-    public readonly int Count => Height == 0 ? 1 : Unsafe.As<TreeNode>(Head).Count; // a head with a height is a node
+    public readonly int Count => Height == 0 ? 1 : Unsafe.As<TreeNode>(Head).Count; // above height 0, the head is a node
 
     /// <summary>The first item of the head.</summary>
     public readonly T First
@@ -39,7 +39,7 @@ internal struct TreeWalk<T>
         {
             var head = Head;
             for (var height = Height; height > 0; height--)
-                head = Unsafe.As<TreeNode>(head)[0]; // a head with a height is a node
+                head = Unsafe.As<TreeNode>(head)[0]; // above height 0, the head is a node
             return Unsafe.As<T>(head);
         }
     }

@@ -13,7 +13,7 @@ namespace Mosaik.Collections.Protocol;
 /// </summary>
 /// <remarks>
 /// A string ends with two zero bytes, and a zero inside it is escaped as 0, 1. A sequence has a 1 before each element and a 0 at the end.
-/// The encoding is therefore prefix-free, so a later field cannot override the order of an earlier one.
+/// The encoding is therefore prefix-free, so concatenated fields compare correctly: the first field that differs determines the order.
 /// </remarks>
 internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
 {
@@ -57,7 +57,7 @@ internal sealed class ByteOrders : TypeShapeVisitor, ITypeShapeFunc
 
     /// <summary>Returns the encoding of a type.</summary>
     /// <typeparam name="T">The type.</typeparam>
-    /// <exception cref="NotSupportedException">The type has no order that is the same on all members.</exception>
+    /// <exception cref="NotSupportedException">The type cannot be ordered consistently on all nodes.</exception>
     public static ByteOrder<T> Of<T>() => Simple.TryGetValue(typeof(T), out var simple)
         ? (ByteOrder<T>)simple // the dictionary is keyed by T
         : new ByteOrders().Of(PostcardSerializer.ShapeOf<T>());

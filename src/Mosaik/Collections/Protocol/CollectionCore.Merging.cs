@@ -2,21 +2,22 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
 
-// The operations that a merge needs. An item represents its key, and null represents an absent key. A single value has one implicit key.
+// The operations that are used to merge changes after a network partition. A key is passed as any item that has that key, and a null item
+// means that the key is absent. A single-value collection is treated as having one implicit key.
 internal abstract partial class CollectionCore
 {
     /// <summary>Returns an immutable version of the current items.</summary>
     public Tree<StoredItem> FreezeItems() => Items.Freeze();
 
-    /// <summary>Returns to a frozen state in constant time.</summary>
+    /// <summary>Resets the items to a previously frozen state, in constant time.</summary>
     public virtual void Restore(CollectionState state) => Items.Reset(state.Items);
 
-    /// <summary>The keys whose bytes differ between two states.</summary>
+    /// <summary>Enumerates the items that were added, removed or changed between two states.</summary>
     public IEnumerable<TreeChange<StoredItem>> Changes(Tree<StoredItem> before, Tree<StoredItem> after) =>
         TreeDifference.Enumerate(before, after, IsKeyed ? StoredItem.CompareKeys : static (_, _) => 0)
             .Where(static change => !StoredItem.AreSame(change.Before, change.After));
 
-    /// <summary>The item that a state has for a key.</summary>
+    /// <summary>Returns a key's item in the given state, or null if the key is absent.</summary>
     public StoredItem? Find(Tree<StoredItem> items, StoredItem key) => !IsKeyed ? items.Count > 0 ? items[0] : null
         : items.TryFind(new KeyProbe(key.KeyBytes), out var item) ? item : null;
 
@@ -24,7 +25,7 @@ internal abstract partial class CollectionCore
     public StoredItem? Find(StoredItem key) => !IsKeyed ? Items.Count > 0 ? Items[0] : null
         : Items.TryFind(new KeyProbe(key.KeyBytes), out _, out var item) ? item : null;
 
-    /// <summary>Sets or removes a key without a command.</summary>
+    /// <summary>Sets a key's item directly, without applying a command. A null item removes the key.</summary>
     public virtual void Put(StoredItem key, StoredItem? item)
     {
         if (!IsKeyed)
@@ -48,7 +49,10 @@ internal abstract partial class CollectionCore
     /// <summary>Whether a command can replace the item.</summary>
     public virtual bool CanReplace(StoredItem? item) => true;
 
-    /// <summary>The command that replaces one item by another, as a compare-and-swap if the collection has one. At most one item is null.</summary>
+    /// <summary>
+    /// Encodes a command that replaces one item with another. The command is a compare-and-swap if the collection supports that. At most
+    /// one of the items may be null.
+    /// </summary>
     public virtual byte[] Exchange(StoredItem? expected, StoredItem? replacement) =>
         throw new NotSupportedException("This collection has no keys, so it does not support a compare-and-swap by key.");
 

@@ -6,12 +6,13 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>The deterministic state machine of one kind of collection: it parses commands and applies them to a copy-on-write tree.</summary>
 /// <remarks>
-/// It uses no clock, hash code or culture. It changes the tree in place until <see cref="Freeze"/>, which takes constant time, so a
-/// batch of commands produces one new state.
+/// Results must be identical on all members, so they never depend on the clock, <c>GetHashCode</c> or the culture. Commands modify the tree
+/// in place, and <see cref="Freeze"/> then publishes one immutable state per batch in constant time. An item consists of length-prefixed
+/// parts, such as a key and a value, and has a rank, which is its 64-bit sort key.
 /// </remarks>
 internal abstract partial class CollectionCore
 {
-    /// <summary>The largest <see cref="ItemOverhead"/> of any kind.</summary>
+    /// <summary>The largest <see cref="ItemOverhead"/> among all kinds of collection.</summary>
     public const int MaxItemOverhead = 152;
 
     protected TreeEditor<StoredItem> Items { get; } = new(static item => item.Bytes.Length);
@@ -19,7 +20,7 @@ internal abstract partial class CollectionCore
     /// <summary>The estimated size of the state on the heap.</summary>
     public long HeapBytes => Items.Weight + ((long)Count * ItemOverhead);
 
-    /// <summary>The measured bytes of an item's object and of its share of the tree.</summary>
+    /// <summary>The measured heap overhead per item in bytes: the item object plus its share of the tree nodes.</summary>
     protected virtual int ItemOverhead => 80;
 
     public int Count => Items.Count;
@@ -30,13 +31,16 @@ internal abstract partial class CollectionCore
     /// <summary>The tag of the command that requests a snapshot.</summary>
     public abstract uint SnapshotVariant { get; }
 
-    /// <summary>The encoding of the keys that order the items, or null if items are ordered by position.</summary>
+    /// <summary>The encoding of the keys, or null if the items have no keys and are ordered by position.</summary>
     public virtual ValueForm? Keys => null;
 
-    /// <summary>The number of parts of an item whose rank is the hash of its first part, or 0 if items cannot be <see cref="PackedItems"/>.</summary>
+    /// <summary>
+    /// The number of parts per item, or 0 if the items cannot be stored as <see cref="PackedItems"/>. Packing requires that an item's rank
+    /// is the hash of its first part.
+    /// </summary>
     public virtual int PackedParts => 0;
 
-    /// <summary>Whether items are in the order of their keys.</summary>
+    /// <summary>Whether the items have keys and are sorted by key.</summary>
     public bool IsKeyed => Keys is not null;
 
     /// <summary>
@@ -46,7 +50,7 @@ internal abstract partial class CollectionCore
 
     /// <summary>Applies a command.</summary>
     /// <param name="command">The command. Stored items may retain its memory.</param>
-    /// <returns>The snapshot request if the command is one; otherwise null.</returns>
+    /// <returns>The parsed request if the command requests a snapshot; otherwise, null.</returns>
     /// <exception cref="InvalidDataException">The command is malformed, and the state can no longer be trusted.</exception>
     public SnapshotRequest? Apply(ReadOnlyMemory<byte> command)
     {
@@ -56,12 +60,15 @@ internal abstract partial class CollectionCore
         return reader.IsValid ? request : throw new InvalidDataException($"A command of {command.Length} bytes is malformed.");
     }
 
-    /// <summary>Returns the bytes that a command would add to a state, or at most 0 if it adds none. It overwrites this core's own state.</summary>
+    /// <summary>
+    /// Returns how many bytes a command would add to a state. The result may be zero or negative. Call it on a scratch instance, because it
+    /// overwrites this instance's state.
+    /// </summary>
     public long GrowthOf(byte[] command, CollectionState state)
     {
         Restore(state);
         if (Count > 1)
-            Items.Weight = 0; // only the difference matters, so the items need not be visited
+            Items.Weight = 0; // only the difference matters, so skip summing the existing items
         var before = HeapBytes;
         Apply(command);
         return HeapBytes - before;
@@ -85,10 +92,13 @@ internal abstract partial class CollectionCore
     /// <param name="revision">The log index of the state.</param>
     public virtual CollectionState Freeze(ulong revision) => new(revision, Items.Freeze(), default);
 
-    /// <summary>Replaces the state by that of a snapshot, whose items are in order.</summary>
+    /// <summary>Replaces the state with a snapshot's items, which must already be in order.</summary>
     public virtual void Load(Tree<StoredItem> items) => Items.Reset(items);
 
-    /// <summary>Reads one item and its rank, or returns null if it is malformed. A core without <see cref="PackedParts"/> must override this.</summary>
+    /// <summary>
+    /// Reads one item and its rank, or returns null if the item is malformed. A subclass whose <see cref="PackedParts"/> is 0 must override
+    /// this method.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a new node reads a whole snapshot before tiered compilation would optimize this
     public virtual StoredItem? ReadItem(ref CommandReader reader, out ulong rank)
     {

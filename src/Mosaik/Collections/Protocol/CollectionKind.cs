@@ -6,11 +6,14 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>A kind of collection. It derives the signatures in a collection's group id from the collection's name and types.</summary>
+/// <summary>
+/// Describes a kind of collection, such as a map or a set. It hashes a collection's name and types into the two signatures from which the
+/// collection's group id is derived.
+/// </summary>
 /// <param name="Name">The name in metrics.</param>
-/// <param name="Prefix">The first input of the state machine's signature.</param>
+/// <param name="Prefix">The string that is hashed first into the state machine's signature.</param>
 /// <param name="Machine">The name of the state machine, without type arguments.</param>
-/// <param name="Roles">The parts of an item.</param>
+/// <param name="Roles">The names of an item's parts, such as "key" and "value".</param>
 internal record CollectionKind(string Name, string Prefix, string Machine, params string[] Roles) : DataType(Name, Roles)
 {
     private static readonly UniqueId SyncPrefix = UniqueId.From("mosaik_collections_snapshot_sync");
@@ -23,7 +26,7 @@ internal record CollectionKind(string Name, string Prefix, string Machine, param
 
     public static CollectionKind Register { get; } = Of(nameof(Register), "register", "register::RegisterStateMachine", "value");
 
-    /// <summary>A register, under the name that Rust members use.</summary>
+    /// <summary>A register that is compatible with Rust nodes, which call it a cell.</summary>
     public static CollectionKind Cell { get; } = Of(nameof(Cell), "cell", "cell::CellStateMachine", "value");
 
     public static CollectionKind Once { get; } = Of(nameof(Once), "once", "once::OnceStateMachine", "value");
@@ -33,7 +36,7 @@ internal record CollectionKind(string Name, string Prefix, string Machine, param
     /// <summary>The capacity of a priority queue; otherwise null.</summary>
     public ulong? Capacity { get; init; }
 
-    /// <summary>The options of the instance. Its snapshot settings and its priority order are part of the signatures.</summary>
+    /// <summary>The collection's options. The snapshot settings and the priority order are included in the signatures.</summary>
     public CollectionOptions Options { get; init; } = new();
 
     public override string LabelOf(StoreId store, string[] types) => $"{Name} {store} of {string.Join(", ", types)}";
@@ -65,7 +68,7 @@ internal record CollectionKind(string Name, string Prefix, string Machine, param
         return id;
     }
 
-    /// <summary>Converts the items as they are read. The tree is immutable, so a slow reader delays nothing.</summary>
+    /// <summary>Exports the items lazily. The tree is immutable, so a slow consumer does not block writes.</summary>
     public ExportedState Export(Tree<StoredItem> items)
     {
         return new(items.Count, Enumerate());

@@ -10,7 +10,10 @@ internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<Stor
     /// <summary>The state before the first log entry.</summary>
     public static CollectionState Empty { get; } = new(0, default, default);
 
-    /// <summary>Replaces a state that was released to make room for a snapshot. It must not be mistaken for an empty collection.</summary>
+    /// <summary>
+    /// A placeholder that is published while the state has been released to free memory for an incoming snapshot. It must not be mistaken
+    /// for an empty collection.
+    /// </summary>
     public static CollectionState Unloaded { get; } = new(0, default, default);
 
     /// <summary>The index of the last applied log entry, or 0 if there is none.</summary>
@@ -19,10 +22,13 @@ internal class CollectionState(ulong revision, Tree<StoredItem> items, Tree<Stor
     /// <summary>The items, in key order for a keyed collection and otherwise by position. Snapshots use the same order.</summary>
     public Tree<StoredItem> Items => items;
 
-    /// <summary>Priority queues: the same items, the lowest priority first.</summary>
+    /// <summary>For a priority queue, the same items in ascending priority order.</summary>
     public Tree<StoredItem> ByPriority => byPriority;
 
-    /// <summary>Whether both states share the same tree. Log entries that change nothing, such as snapshot requests, keep the tree.</summary>
+    /// <summary>
+    /// Whether both states reference the same tree of items. This is the case if only no-op log entries, such as snapshot requests, lie
+    /// between them.
+    /// </summary>
     public virtual bool HasItemsOf(CollectionState other) => ReferenceEquals(items.Root, other.Items.Root);
 
     /// <summary>Returns the typed view of this state, which is created once and cached.</summary>

@@ -7,15 +7,18 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Reads a command or the items of a snapshot. Keys are canonicalized, and values are returned as written. After the first error, all reads
-/// return empty results and <see cref="ShouldApply"/> is false.
+/// Parses a collection command or the items of a snapshot. An item consists of length-prefixed parts, such as a key and a value. Keys are
+/// canonicalized, and values are returned as written. After the first error, all reads return empty results and <see cref="ShouldApply"/>
+/// is false.
 /// </summary>
 internal ref struct CommandReader
 {
     /// <summary>The start position to pass for an item whose parts are not contiguous in the command.</summary>
     public const int NotContiguous = int.MaxValue;
 
-    /// <summary>An item shares its command's array if the array's other bytes are at most this fraction of the item.</summary>
+    /// <summary>
+    /// An item references its command's array, instead of a copy, only if the rest of the array is at most 1/8 of the item's size.
+    /// </summary>
     private const int WasteDivisor = 8;
 
     private readonly ArraySegment<byte> _command;
@@ -25,12 +28,12 @@ internal ref struct CommandReader
     private bool _isRewritten;
 
     /// <summary>Creates a reader for applying a command.</summary>
-    /// <param name="command">The command. Items may keep its buffer, so that must never change.</param>
+    /// <param name="command">The command. Stored items may reference its buffer, so the buffer must never be modified.</param>
     public CommandReader(ReadOnlyMemory<byte> command)
         : this(command.Span, validateOnly: false) => _ = MemoryMarshal.TryGetArray(command, out _command);
 
-    /// <summary>Creates a reader whose items copy their bytes.</summary>
-    /// <param name="bytes">A command, or items.</param>
+    /// <summary>Creates a reader that copies the bytes of each item.</summary>
+    /// <param name="bytes">A command, or a sequence of snapshot items.</param>
     /// <param name="validateOnly">Whether the command is only validated, and must not change the state.</param>
     public CommandReader(ReadOnlySpan<byte> bytes, bool validateOnly)
     {
@@ -39,7 +42,7 @@ internal ref struct CommandReader
         _reader = new PostcardReader(bytes);
     }
 
-    /// <summary>Receives the parts of the command that items have copied into arrays.</summary>
+    /// <summary>An optional list that collects the arrays into which item bytes were copied from the command.</summary>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
 
     /// <summary>Whether to apply the fields that were read.</summary>
@@ -58,10 +61,10 @@ internal ref struct CommandReader
     /// <summary>Records that a condition did not hold, so that part of the command had no effect.</summary>
     public void FailCondition() => HasFailedCondition = true;
 
-    /// <summary>Whether the command ends with <see cref="ValueComparison.CompleteMark"/> at this position.</summary>
+    /// <summary>Whether the next byte is <see cref="ValueComparison.CompleteMark"/>.</summary>
     public readonly bool HasCompleteMark => _bytes[Position..] is [ValueComparison.CompleteMark, ..];
 
-    /// <summary>Reads a length-prefixed value without decoding it, because another release may have written it.</summary>
+    /// <summary>Reads a length-prefixed value. The value is not validated, because another application version may have written it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public ReadOnlySpan<byte> Value() => IsValid && _reader.TryReadBytes(out var value) ? value : default;
 
@@ -83,13 +86,13 @@ internal ref struct CommandReader
         return canonical;
     }
 
-    /// <summary>Whether a value follows.</summary>
+    /// <summary>Reads an option tag, and returns whether a value follows.</summary>
     public bool Option() => IsValid && _reader.TryReadOption(out var isSome) && isSome;
 
-    /// <summary>A number, an index or a variant.</summary>
+    /// <summary>Reads a varint, such as an index or a command tag.</summary>
     public ulong Number() => IsValid && _reader.TryReadUInt64(out var number) ? number : 0;
 
-    /// <summary>How many values or entries follow.</summary>
+    /// <summary>Reads the element count of a list.</summary>
     public int Count() => IsValid && _reader.TryReadCount(1, out var count) ? count : 0;
 
     /// <summary>Reads the requester and time of a snapshot request.</summary>
@@ -102,7 +105,10 @@ internal ref struct CommandReader
         return _reader.TryReadTimestamp(out var at) && IsValid ? new SnapshotRequest(requester, at) : null;
     }
 
-    /// <summary>Reads the one or two parts of an item and returns its rank. The first part is a key unless <paramref name="keys"/> is null.</summary>
+    /// <summary>
+    /// Reads an item's one or two parts, and returns the item's rank (the hash of the first part). The first part is read as a key unless
+    /// <paramref name="keys"/> is null.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ulong Parts(ValueForm? keys, int parts, out ReadOnlySpan<byte> first, out ReadOnlySpan<byte> second)
     {
@@ -111,7 +117,7 @@ internal ref struct CommandReader
         return KeyProbe.RankOf(first);
     }
 
-    /// <summary>The bytes of the item that was just read, if it is small and they are canonical; otherwise an empty span.</summary>
+    /// <summary>Returns the bytes of the item that was just read, or an empty span if the item is large or not in canonical form.</summary>
     /// <inheritdoc cref="Item" path="/param"/>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public readonly ReadOnlySpan<byte> SmallItemBytes(int start, int parts, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
@@ -136,8 +142,8 @@ internal ref struct CommandReader
     }
 
     /// <summary>
-    /// Returns the bytes to store for an item. They share the command's array if the item fills most of it. Otherwise they are copied, so
-    /// that a small item does not keep a large array alive.
+    /// Returns the bytes to store for an item. The result is a slice of the command's array if the item fills most of that array.
+    /// Otherwise, it is a copy, so that a small item does not keep a large array alive.
     /// </summary>
     /// <param name="start">The position of the first part.</param>
     /// <param name="parts">The number of parts.</param>

@@ -97,14 +97,17 @@ internal ref struct CommandWriter : IDisposable
     /// <summary>Writes an already encoded value.</summary>
     public void Bytes(byte[] value) => _writer.WriteBytes(value);
 
-    /// <summary>Ends a compare-exchange with <see cref="ValueComparison.CompleteMark"/>, where replicas look for it.</summary>
+    /// <summary>
+    /// Appends <see cref="ValueComparison.CompleteMark"/> to a compare-exchange, to indicate that no trailing fields were dropped from the
+    /// expected value. The byte is omitted for value types that replicas compare only as raw bytes.
+    /// </summary>
     public void MarkComplete(ValueCodec? codec)
     {
         if (codec?.ComparedForm is not null)
             _writer.WriteRaw([ValueComparison.CompleteMark]);
     }
 
-    /// <summary>Writes a part of an item unchanged.</summary>
+    /// <summary>Writes one part of a stored item, such as its key or value, without re-encoding it.</summary>
     public void Part(StoredItem item, int part) => _writer.WriteBytes(item.Part(part));
 
     /// <summary>Writes a part of an item as an option, which is empty if the item is null.</summary>
@@ -123,7 +126,7 @@ internal ref struct CommandWriter : IDisposable
             _writer.WriteBytes(value);
     }
 
-    /// <summary>Writes the requester and time of a snapshot request, truncated to milliseconds.</summary>
+    /// <summary>Writes the requester and the time of a snapshot request. The time is truncated to milliseconds.</summary>
     public void Request(SnapshotRequest request)
     {
         _writer.WriteRaw(request.Requester.AsSpan());
@@ -132,7 +135,7 @@ internal ref struct CommandWriter : IDisposable
         ValueForm<DateTimeOffset>.Instance.Converter.Write(ref _writer, in time);
     }
 
-    /// <summary>A position, a length, a count or a variant.</summary>
+    /// <summary>Writes a varint, such as an index, a count or a tag.</summary>
     public void Number(long number) => _writer.WriteUInt64((ulong)number);
 }
 

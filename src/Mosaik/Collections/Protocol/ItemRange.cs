@@ -5,18 +5,24 @@ using Mosaik.Collections.Persistent;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Consecutive items of a snapshot, for one message or one file chunk. It has at least one item, even if that exceeds the size limit.
+/// A run of consecutive snapshot items for one message or one file chunk. The first item is always included, even if it exceeds the size
+/// limit.
 /// </summary>
-/// <remarks>One instance is refilled for all chunks, because garbage collections are slow on a node with a large state.</remarks>
+/// <remarks>
+/// One instance is reused for all chunks to avoid allocations, because garbage collections are slow on a node with a large state.
+/// </remarks>
 internal sealed class ItemRange
 {
-    /// <summary>The items are scattered over the heap. The processor overlaps their cache misses if a short loop reads this many.</summary>
+    /// <summary>
+    /// The number of items that are measured in one batch. Items are scattered across the heap, and reading many in a tight loop lets the
+    /// CPU overlap the cache misses.
+    /// </summary>
     private const int ReadAhead = 256;
 
     private readonly List<StoredItem> _parts = [];
     private readonly StoredItem[] _next = new StoredItem[ReadAhead + TreeNode.Capacity];
 
-    /// <summary>The items in order. A part is one item or the <see cref="PackedItems"/> of a whole leaf.</summary>
+    /// <summary>The items in order. Each element is either one item or the <see cref="PackedItems"/> of a whole tree leaf.</summary>
     public ReadOnlySpan<StoredItem> Parts => CollectionsMarshal.AsSpan(_parts);
 
     public int Count { get; private set; }
@@ -24,7 +30,8 @@ internal sealed class ItemRange
     public long Bytes { get; private set; }
 
     /// <summary>
-    /// Replaces the content by up to <paramref name="count"/> items of a tree, leaving leaves packed where possible. Returns itself.
+    /// Refills this instance with up to <paramref name="count"/> items of a tree, and returns it. Packed leaves are not unpacked unless
+    /// necessary.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a node serves a million items before tiered compilation would optimize this
     public ItemRange Fill(Tree<StoredItem> items, int start, int count, long maxBytes)
@@ -58,7 +65,7 @@ internal sealed class ItemRange
         return this;
     }
 
-    /// <summary>Replaces the content by the first items that fit. Returns itself.</summary>
+    /// <summary>Refills this instance with as many leading items as fit into the size limit, and returns it.</summary>
     public ItemRange Fill(ReadOnlySpan<StoredItem> items, long maxBytes)
     {
         Clear();

@@ -8,12 +8,15 @@ using Mosaik.Groups.Protocol.Sync;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// Persists a collection (docs/protocol/storage.md#snapshots): first its causal history, then its items in tree order, encoded as in
-/// snapshot transfers.
+/// Saves and restores a collection's on-disk snapshot (docs/protocol/storage.md#snapshots). The first chunk holds the
+/// <see cref="CausalHistory"/>. The other chunks hold the items in tree order, encoded as in snapshot transfers.
 /// </summary>
 internal sealed class ItemSnapshotStore(Replica replica) : ISnapshotStore
 {
-    /// <summary>A member that stops during a merge restarts with its old log, and merges the remaining changes.</summary>
+    /// <summary>
+    /// True while changes are being merged after a partition. The replaced log must stay on disk, so that a member that restarts during the
+    /// merge can still merge the remaining changes.
+    /// </summary>
     public bool NeedsOldLog => replica.History?.ActiveMerge is not null;
 
     /// <inheritdoc/>

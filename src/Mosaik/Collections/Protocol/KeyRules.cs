@@ -8,7 +8,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>Validates key types. Each key must have exactly one encoding, because members compare encoded keys.</summary>
+/// <summary>Validates key types. Each key must have exactly one encoding, because replicas compare keys by their encoded bytes.</summary>
 internal static class KeyRules
 {
     /// <summary>Returns why a type cannot be a key, or null if it can.</summary>
@@ -18,14 +18,15 @@ internal static class KeyRules
         if (FindProblem(typeof(T)) is { } reason)
             return reason;
 
-        // Built-in types need no type shape. Under Native AOT, only the application's own types have one.
+        // Check built-in types without their type shape (serialization metadata). Under Native AOT, shapes exist only for application
+        // types.
         return PostcardSerializer.NeedsNoShape<T>() || typeof(T).Namespace == typeof(Primitives.PeerId).Namespace
             ? typeof(T).GenericTypeArguments.Select(FindProblem).FirstOrDefault(static r => r is not null)
             : FindProblem(PostcardSerializer.ShapeOf<T>(), []);
     }
 
     /// <summary>Returns the name of a key's publicly settable property or field, or null if there is none.</summary>
-    /// <typeparam name="T">The type, which can be a key.</typeparam>
+    /// <typeparam name="T">A valid key type.</typeparam>
     public static string? FindMutableMember<T>() =>
         typeof(T).IsValueType || PostcardSerializer.NeedsNoShape<T>() || PostcardSerializer.ShapeOf<T>() is not IObjectTypeShape shape
             ? null
@@ -40,7 +41,8 @@ internal static class KeyRules
         type == typeof(string) || (type.IsAssignableTo(typeof(ITuple)) && type.GenericTypeArguments.Any(ComparesByCulture));
 
     /// <summary>
-    /// Returns an application type that implements <c>IComparable</c>, among the type and its serialized members, or null if there is none.
+    /// Searches a type and the types of its serialized fields for an application-defined type that implements <c>IComparable</c>. Returns
+    /// null if there is none.
     /// </summary>
     /// <typeparam name="T">The type.</typeparam>
     public static Type? FindComparableType<T>() =>

@@ -3,7 +3,7 @@ using static Mosaik.Collections.Protocol.MapCore.Command;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The commands of a map, encoded from the arguments of its methods.</summary>
+/// <summary>Encodes map operations as commands for <see cref="MapCore"/>.</summary>
 internal static class MapCommands<TKey, TValue>
 {
     public static byte[] ClearAll(Groups.Unit none) => CommandWriter.Encode((uint)Clear);
@@ -19,7 +19,7 @@ internal static class MapCommands<TKey, TValue>
     public static byte[] RemoveAll(IReadOnlyList<TKey> keys) =>
         CommandWriter.EncodeMany((uint)Remove, keys, static (ref w, key) => w.Value(key));
 
-    /// <summary>A compare-exchange of encoded values; null = no value.</summary>
+    /// <summary>Encodes a compare-exchange of already encoded values. A null value means that the key is absent.</summary>
     public static byte[] Exchange(TKey key, byte[]? expected, byte[]? replacement, ValueCodec<TValue>? codec = null) =>
         CommandWriter.Encode((uint)CompareExchange, (key, expected, replacement, codec), static (ref w, a) =>
         {

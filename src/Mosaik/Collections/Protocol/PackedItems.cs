@@ -2,15 +2,18 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The small items of one leaf, concatenated as in a snapshot. A snapshot is therefore loaded and served without an object per item.</summary>
+/// <summary>
+/// The small items of one B+tree leaf, concatenated in their snapshot encoding. This allows a snapshot to be loaded and served without
+/// allocating an object per item.
+/// </summary>
 internal sealed class PackedItems : ArrayItem, IPackedItems
 {
     private readonly Lazy<StoredItem[]> _items;
     private readonly int _slotMask, _parts;
 
     /// <param name="bytes">Validated items in canonical form.</param>
-    /// <param name="slotMask">One bit for each slot of the leaf whose item is in these bytes.</param>
-    /// <param name="parts">The number of parts of each item.</param>
+    /// <param name="slotMask">A bit mask of the leaf's slots that these items occupy.</param>
+    /// <param name="parts">The number of length-prefixed parts per item, such as 2 for a key and a value.</param>
     public PackedItems(byte[] bytes, int slotMask, int parts)
         : base(bytes) => (_slotMask, _parts, _items) = (slotMask, parts, new(CreateItems));
 

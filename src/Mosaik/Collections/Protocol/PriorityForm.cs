@@ -17,8 +17,8 @@ internal abstract class PriorityForm
     };
 
     /// <summary>Computes the sort key of a priority.</summary>
-    /// <param name="priority">Its canonical encoding.</param>
-    /// <param name="rank">A number that decides nearly all comparisons.</param>
+    /// <param name="priority">The priority's canonical encoding.</param>
+    /// <param name="rank">Receives the primary sort key, which decides most comparisons.</param>
     /// <returns>The tie-breaker for equal ranks, or null if the rank alone determines the order.</returns>
     public abstract object? SortKeyOf(ReadOnlySpan<byte> priority, out ulong rank);
 }

@@ -19,7 +19,9 @@ internal sealed class PriorityForm<T> : PriorityForm
     /// <inheritdoc/>
     public override ValueForm Values => ValueForm<T>.Instance;
 
-    /// <summary>Whether all encodings have the same length of at most eight bytes, so that the rank alone determines the order.</summary>
+    /// <summary>
+    /// Whether all encodings have the same length of at most eight bytes, so that the rank (a 64-bit sort key) alone determines the order.
+    /// </summary>
     public bool IsShort => _order.IsShort;
 
     /// <inheritdoc/>

@@ -24,8 +24,8 @@ internal readonly struct PriorityProbe(QueueItem entry) : ITreeProbe<StoredItem>
 }
 
 /// <summary>A tree probe for the boundary before or after all entries of one priority. It never matches an entry.</summary>
-/// <param name="rank">The rank of the priority.</param>
-/// <param name="order">The tie-breaker of the priority.</param>
+/// <param name="rank">The priority's rank (its 64-bit primary sort key).</param>
+/// <param name="order">The priority's tie-breaker for equal ranks, or null if the rank alone determines the order.</param>
 /// <param name="isAfter">Whether the boundary is after the entries of this priority.</param>
 internal readonly struct PriorityBound(ulong rank, object? order, bool isAfter) : ITreeProbe<StoredItem>
 {

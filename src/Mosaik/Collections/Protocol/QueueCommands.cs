@@ -4,7 +4,7 @@ using static Mosaik.Collections.Protocol.QueueCore.Command;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The commands of a priority queue, encoded from the arguments of its methods.</summary>
+/// <summary>Encodes priority queue operations as commands for <see cref="QueueCore"/>.</summary>
 internal static class QueueCommands<TPriority, TKey, TValue>
 {
     public static byte[] ClearAll(Groups.Unit none) => CommandWriter.Encode((uint)Clear);
@@ -29,7 +29,7 @@ internal static class QueueCommands<TPriority, TKey, TValue>
             w.Value(a.Value, a.codec);
         });
 
-    /// <summary>A compare-exchange of encoded values; a null replacement removes the entry.</summary>
+    /// <summary>Encodes a compare-exchange of already encoded values. A null replacement removes the entry.</summary>
     public static byte[] Exchange(TKey key, byte[] expected, byte[]? replacement, ValueCodec<TValue>? codec = null) =>
         CommandWriter.Encode((uint)CompareExchangeValue, (key, expected, replacement, codec), static (ref w, a) =>
         {

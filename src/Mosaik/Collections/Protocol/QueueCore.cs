@@ -117,8 +117,8 @@ internal sealed class QueueCore(PriorityForm priorities, ValueForm keys, ValueFo
             });
         }
 
-        // The write is unconditional, because no command compares priorities or requires a key to be absent.
-        return CommandWriter.Encode((uint)Command.Set, replacement!, static (ref w, item) => // removals returned above
+        // Fall back to an unconditional write, because the compare-and-swap command can neither change a priority nor add a key.
+        return CommandWriter.Encode((uint)Command.Set, replacement!, static (ref w, item) => // a null replacement was handled above
         {
             w.Part(item, 0);
             w.Part(item, 1);

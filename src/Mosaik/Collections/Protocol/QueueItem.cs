@@ -1,6 +1,9 @@
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>An entry of a priority queue: its priority, key and value, with its sort keys for both indexes.</summary>
+/// <summary>
+/// An entry of a priority queue: its encoded priority, key and value. It also holds the entry's ranks (64-bit sort keys) in the queue's key
+/// index and priority index.
+/// </summary>
 internal sealed class QueueItem(ArraySegment<byte> bytes, ulong keyRank, ulong priorityPrefix, object? tieBreaker)
     : ArrayItem(bytes)
 {
@@ -9,7 +12,7 @@ internal sealed class QueueItem(ArraySegment<byte> bytes, ulong keyRank, ulong p
     /// <summary>The first eight bytes of the priority's order-preserving encoding.</summary>
     public ulong PriorityPrefix => priorityPrefix;
 
-    /// <summary>The rank in the index by priority.</summary>
+    /// <summary>The entry's rank in the priority index.</summary>
     public ulong Rank => tieBreaker is null ? PriorityRank.Of(priorityPrefix, keyRank) : priorityPrefix;
 
     /// <summary>The priority's tie-breaker, or null if the prefix alone determines the order.</summary>

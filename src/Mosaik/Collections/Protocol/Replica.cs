@@ -8,7 +8,8 @@ namespace Mosaik.Collections.Protocol;
 
 /// <summary>
 /// Applies committed commands to one member's copy of a collection, and publishes an immutable state after each batch. It also takes and
-/// installs the snapshots for catch-up. The wall clock only serves to ignore snapshot requests older than <paramref name="replayGuard"/>.
+/// installs the snapshots with which lagging members catch up. The wall clock is used only to timestamp snapshot requests and to ignore
+/// those older than <paramref name="replayGuard"/>.
 /// </summary>
 internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOffset> clock, TimeSpan replayGuard)
 {
@@ -16,12 +17,12 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
 
     public CollectionCore Core => core;
 
-    /// <summary>The history for partition merging; null if this member does not merge.</summary>
+    /// <summary>The history needed to merge changes after a network partition, or null if merging is disabled.</summary>
     public History? History { get; init; }
 
     public ISnapshotSyncObserver? Observer { get; set; }
 
-    /// <summary>Receives every new state before the calls of its commands complete.</summary>
+    /// <summary>Called with each new state, before the writes that produced the state complete.</summary>
     public Action<CollectionState>? Publish { get; set; }
 
     /// <summary>Applies consecutive commands of one term, and stores <see cref="CollectionCore.LastCommandSucceeded"/> for each.</summary>
@@ -33,7 +34,8 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
             var snapshotRequest = core.Apply(commands[i]);
             History?.OnCommand(commands[i], new LogCursor(first.Term, new LogIndex(index)), snapshotRequest, core);
 
-            // The snapshot ends at the request, not at the end of the batch, so that all members offer the same state.
+            // Take the snapshot at the request's log index. Batch boundaries differ between members, and all members must offer the same
+            // state.
             if (snapshotRequest is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= replayGuard)
             {
                 var anchor = new LogCursor(first.Term, new LogIndex(index));
@@ -58,7 +60,7 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         return taken;
     }
 
-    /// <summary>The command that makes all members take a snapshot for the requester.</summary>
+    /// <summary>Encodes the command that makes all members take a snapshot for the requester.</summary>
     public byte[] EncodeSnapshotRequest(PeerId requester) => core.Encode(new SnapshotRequest(requester, clock()));
 
     /// <summary>Replaces the state with a snapshot.</summary>
@@ -70,7 +72,9 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         Publish?.Invoke(state);
     }
 
-    /// <summary>Releases the items until a snapshot is installed. A single value stays readable.</summary>
+    /// <summary>
+    /// Releases the items to free memory for an incoming snapshot. Returns false, and keeps the state, if there is at most one item.
+    /// </summary>
     public bool TryUnload()
     {
         if (core.Count <= 1)

@@ -2,7 +2,7 @@ using static Mosaik.Collections.Protocol.SetCore.Command;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The commands of a set, encoded from the arguments of its methods.</summary>
+/// <summary>Encodes set operations as commands for <see cref="SetCore"/>.</summary>
 internal static class SetCommands<T>
 {
     public static byte[] ClearAll(Groups.Unit none) => CommandWriter.Encode((uint)Clear);

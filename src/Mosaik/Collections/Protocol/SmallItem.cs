@@ -6,13 +6,16 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>Creates items that store their bytes inline, which saves an array allocation and a pointer dereference.</summary>
 internal static class SmallItem
 {
-    /// <summary>The largest item that is stored inline even if it could share its command's array.</summary>
+    /// <summary>Items up to this size are always stored inline.</summary>
     public const int MaxLength = 63;
 
-    /// <summary>The largest item that is ever stored inline. Up to this size, the padding costs less than an array.</summary>
+    /// <summary>
+    /// Items up to this size are stored inline if they cannot reference their command's array and must be copied anyway. The padding of the
+    /// inline buffer costs less than a separate array.
+    /// </summary>
     public const int MaxCopiedLength = 255;
 
-    /// <summary>An item with a copy of these bytes.</summary>
+    /// <summary>Creates an item that holds a copy of the bytes.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static StoredItem Of(ReadOnlySpan<byte> bytes) => bytes.Length switch
     {

@@ -4,8 +4,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>
-/// An element or a key-value entry, encoded as in its command and in snapshots. It consists of length-prefixed parts: a canonical key, and
-/// the value as it was written.
+/// An element or key-value entry of a collection, in the encoding that commands and snapshots use. It consists of length-prefixed parts,
+/// such as a key in canonical form followed by a value exactly as it was written.
 /// </summary>
 /// <remarks>The bytes are immutable. The decoded key and value are cached if decoding them allocates.</remarks>
 internal abstract class StoredItem : DecodedSlots
@@ -17,7 +17,7 @@ internal abstract class StoredItem : DecodedSlots
 
     public virtual ReadOnlySpan<byte> KeyBytes => Part(0);
 
-    /// <summary>The order of items whose keys have the same rank.</summary>
+    /// <summary>Compares items by their key bytes, which breaks ties between keys with the same hash.</summary>
     public static int CompareKeys(StoredItem one, StoredItem other) => one.KeyBytes.SequenceCompareTo(other.KeyBytes);
 
     /// <summary>Whether two items have the same bytes, or both are null.</summary>
@@ -49,7 +49,7 @@ internal abstract class StoredItem : DecodedSlots
     }
 }
 
-/// <summary>An item whose bytes are in an array, which may be that of its command.</summary>
+/// <summary>An item whose bytes are in an array, which may be shared with the command that wrote the item.</summary>
 internal class ArrayItem(ArraySegment<byte> bytes) : StoredItem
 {
     /// <inheritdoc/>

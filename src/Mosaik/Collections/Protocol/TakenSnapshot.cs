@@ -6,6 +6,6 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>A snapshot for a requester. Its anchor is the log entry of the request.</summary>
+/// <summary>A snapshot that was taken for a lagging member. The last log entry that it includes is that member's snapshot request.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct TakenSnapshot(PeerId Requester, LogCursor Anchor, Tree<StoredItem> Items, CausalHistory? CausalHistory);

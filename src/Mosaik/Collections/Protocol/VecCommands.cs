@@ -3,7 +3,7 @@ using static Mosaik.Collections.Protocol.VecCore.Command;
 
 namespace Mosaik.Collections.Protocol;
 
-/// <summary>The commands of a sequence, encoded from the arguments of its methods.</summary>
+/// <summary>Encodes list operations as commands for <see cref="VecCore"/>.</summary>
 internal static class VecCommands<T>
 {
     public static byte[] ClearAll(Groups.Unit none) => CommandWriter.Encode((uint)Clear);

@@ -3,7 +3,9 @@ using Mosaik.Collections.Persistent;
 namespace Mosaik.Collections.Protocol;
 
 /// <summary>The deterministic state machine of a replicated list. A command with an out-of-range index has no effect.</summary>
-/// <remarks>The rank of an element is the XXH3 hash of its encoding, which speeds up searches by value.</remarks>
+/// <remarks>
+/// Elements are ordered by position. The tree's rank field stores the XXH3 hash of each encoded element, which speeds up searches by value.
+/// </remarks>
 internal sealed class VecCore : CollectionCore
 {
     /// <summary>The command tags, which are part of the wire format.</summary>

@@ -3,8 +3,8 @@ using Mosaik.Collections.Protocol.Merging;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// Describes the merge after a network partition in which this node was on the losing side. Changes made only on this
-/// side are merged into the other side's history. Where both sides changed the same item, the other side wins.
+/// Describes a merge after a network partition. When the partition healed, the other side's history was kept, and the changes from this
+/// node's side were merged into it. Where both sides changed the same item, the other side's value was kept.
 /// </summary>
 public class CollectionDivergence
 {
@@ -14,11 +14,12 @@ public class CollectionDivergence
     public int Merged { get; }
 
     /// <summary>
-    /// Gets whether this node had all the history that the merge needed. If false, changes from this side are lost unless another member
-    /// merges them, and a key that both sides changed may have an older value. Restarts, limited log retention and Rust members can cause this.
+    /// Gets whether this node had all the history that the merge needed. If false, changes from this side may be lost unless another member
+    /// merges them, and a key that both sides changed may have an older value. History can be missing after a restart, because of log
+    /// retention limits, or if the collection has Rust members.
     /// </summary>
     public bool IsComplete { get; }
 
-    /// <summary>Gets the number of earlier divergences that this reader missed because it was too slow.</summary>
+    /// <summary>Gets the number of earlier reports that were dropped because the caller did not read them fast enough.</summary>
     public long Missed { get; }
 }

@@ -3,7 +3,7 @@ using Mosaik.Collections.Protocol.Merging;
 
 namespace Mosaik.Collections;
 
-/// <summary>Describes how this side's changes to a map were merged after a network partition.</summary>
+/// <summary>Describes how the map changes from this node's side of a network partition were merged after the partition healed.</summary>
 /// <typeparam name="TKey">The type of the keys.</typeparam>
 /// <typeparam name="TValue">The type of the values.</typeparam>
 public sealed class MapDivergence<TKey, TValue> : CollectionDivergence

@@ -3,7 +3,9 @@ using Mosaik.Collections.Protocol.Merging;
 
 namespace Mosaik.Collections;
 
-/// <summary>Describes how this side's changes to a priority queue were merged after a network partition.</summary>
+/// <summary>
+/// Describes how the priority queue changes from this node's side of a network partition were merged after the partition healed.
+/// </summary>
 /// <typeparam name="TPriority">The type of the priorities.</typeparam>
 /// <typeparam name="TKey">The type of the keys.</typeparam>
 /// <typeparam name="TValue">The type of the values.</typeparam>

@@ -11,9 +11,8 @@ namespace Mosaik.Collections;
 /// An immutable snapshot of a priority queue. Taking a snapshot copies nothing, and keeping one costs only memory.
 /// </summary>
 /// <remarks>
-/// Entries are in ascending order of priority. Entries with equal priority are in the same order on all members, which
-/// is not first in, first out. Keys and values of a reference type are shared by all readers on this node, so do not
-/// modify them.
+/// Entries are in ascending order of priority. Entries with equal priority have the same order on all members, but that order is not the
+/// insertion order. Keys and values of a reference type are shared by all readers on this node, so do not modify them.
 /// </remarks>
 /// <typeparam name="TPriority">The type of the priorities.</typeparam>
 /// <typeparam name="TKey">The type of the keys.</typeparam>
@@ -80,7 +79,7 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>The priority of an item, which can be read even if its value cannot.</summary>
+    /// <summary>Decodes only an item's priority. This works even if the item's value cannot be decoded.</summary>
     internal static TPriority PriorityOf(StoredItem item) => ValueForm<TPriority>.Instance.Decode(item.Part(0));
 
     /// <summary>Returns the changes since <paramref name="before"/>, or all entries if it is null.</summary>

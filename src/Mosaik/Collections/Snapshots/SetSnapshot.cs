@@ -75,8 +75,8 @@ public sealed class SetSnapshot<T> : IReadOnlySet<T>
     }
 
     /// <summary>
-    /// Counts this set's elements that occur in <paramref name="other"/>, and reports whether it has further elements. Lookups use this
-    /// set, which compares encodings, because the other collection may define equality differently.
+    /// Counts the elements that both collections contain, and reports whether <paramref name="other"/> has additional elements. Elements
+    /// are looked up in this set, by their encoded bytes, because <paramref name="other"/> may define equality differently.
     /// </summary>
     private (int Common, bool HasMore) Compare(IEnumerable<T> other)
     {

@@ -5,7 +5,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections;
 
-/// <summary>Describes how this side's change to a single value was merged after a network partition.</summary>
+/// <summary>Describes how a value that was changed on this node's side of a network partition was merged after the partition healed.</summary>
 /// <typeparam name="T">The type of the value.</typeparam>
 public sealed class ValueDivergence<T> : CollectionDivergence
 {

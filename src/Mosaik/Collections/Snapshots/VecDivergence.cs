@@ -4,8 +4,8 @@ using Mosaik.Collections.Protocol.Merging;
 namespace Mosaik.Collections;
 
 /// <summary>
-/// Describes how this side's changes to a list were merged after a network partition. Only appended elements are
-/// merged.
+/// Describes how the list changes from this node's side of a network partition were merged after the partition healed. Only appended
+/// elements are merged.
 /// </summary>
 /// <typeparam name="T">The type of the elements.</typeparam>
 public sealed class VecDivergence<T> : CollectionDivergence
@@ -14,8 +14,8 @@ public sealed class VecDivergence<T> : CollectionDivergence
         : base(report, missed) => Contested = report.Rearranged is { } state ? new VecSnapshot<T>(state, values) : null;
 
     /// <summary>
-    /// Gets the list as it was on this side, if this side also removed, inserted or swapped elements; those changes are
-    /// discarded. It is null if this side only appended.
+    /// Gets the list as it was on this side before the merge, or null if this side only appended elements. The merge discards removals,
+    /// insertions and swaps.
     /// </summary>
     public VecSnapshot<T>? Contested { get; }
 }

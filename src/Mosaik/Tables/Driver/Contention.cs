@@ -6,11 +6,14 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
 
-/// <summary>Keeps optimistic transactions on a hot key from wasting work and from starving. It affects only their timing, never their outcome.</summary>
+/// <summary>
+/// Reduces wasted retries and starvation among optimistic transactions on a hot key. It only delays transactions, and never changes their
+/// results.
+/// </summary>
 /// <remarks>
-/// On one node, transactions that have conflicted on a key take turns. Across nodes, the leader would always win, because it sees each
-/// commit first. Every node therefore watches the rejections in the log, and pauses its own transactions in favor of a transaction with
-/// more conflicts.
+/// On one node, transactions that have conflicted on a key wait in a per-key queue and retry one at a time. Across nodes, the leader would
+/// always win, because it sees each commit first. Every node therefore watches the log for rejected transactions, and pauses its own
+/// transactions in favor of a transaction that has had more conflicts.
 /// </remarks>
 internal sealed class Contention(GroupsContext context)
 {
@@ -35,7 +38,10 @@ internal sealed class Contention(GroupsContext context)
         }
     }
 
-    /// <summary>The key on which a transaction should let others go first, and for how long; null if it can be submitted now.</summary>
+    /// <summary>
+    /// Returns a key on which a transaction should yield to other transactions, and how long to pause. Returns null if the transaction can
+    /// be submitted now.
+    /// </summary>
     public (byte[] Key, TimeSpan Pause)? FindContendedKey(Proposal proposal, bool hasTurn)
     {
         lock (_lock)
@@ -56,7 +62,10 @@ internal sealed class Contention(GroupsContext context)
         }
     }
 
-    /// <summary>Joins the queue of a key. The caller must <see cref="Leave"/> it, and joins at most one queue, so queues cannot deadlock.</summary>
+    /// <summary>
+    /// Adds a transaction to a key's queue. The caller must call <see cref="Leave"/> afterwards. A transaction joins at most one queue,
+    /// which rules out deadlocks.
+    /// </summary>
     public Turn Join(byte[] key)
     {
         lock (_lock)
@@ -83,6 +92,6 @@ internal sealed class Contention(GroupsContext context)
         }
     }
 
-    /// <summary>A position in the queue of a key. It completes when it reaches the front.</summary>
+    /// <summary>A transaction's entry in a key's queue. Its completion is signaled when the entry reaches the front.</summary>
     internal sealed record Turn(byte[] Key, LinkedListNode<Completion> Place);
 }

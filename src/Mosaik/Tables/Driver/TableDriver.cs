@@ -11,8 +11,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
 
-/// <summary>Owns the replica of a table on this node: publishes its states, renews this process's lease, and expires rows as the leader.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and calls may keep its token beyond the end.")]
+/// <summary>
+/// Owns a table's replica on this node and publishes its states. It also tracks the lease that keeps this process's ephemeral rows alive.
+/// On the leader, it expires rows.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The CancellationTokenSource has no timer, and calls may use its token after shutdown.")]
 internal sealed class TableDriver
 {
     private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(100), ReleaseTimeout = TimeSpan.FromSeconds(1);
@@ -31,7 +34,7 @@ internal sealed class TableDriver
     public TableDriver(CollectionInstance instance, GroupsContext context, ILogger logger)
     {
         (_instance, _context, _logger) = (instance, context, logger);
-        Session = context.Random.NextUInt64() | 1; // 0 means that a row has no owner
+        Session = context.Random.NextUInt64() | 1; // never 0, which marks a row without an owner
         Writer = new TableWriter(this, instance, context);
         Contention = new Contention(context);
         _core = NewCore();
@@ -55,14 +58,15 @@ internal sealed class TableDriver
     public TableLimits Limits => _instance.Options.MachineSettings as TableLimits ?? TableLimits.Default;
 
     /// <summary>
-    /// Canceled when the current history is discarded in favor of another, in which the same revisions stand for other values.
+    /// A token that is canceled when the table's history is discarded and replaced. Revisions that were read earlier are then invalid,
+    /// because the new history may use the same revisions for different values.
     /// </summary>
     public CancellationToken Discarded => Volatile.Read(ref _discarded).Token;
 
     /// <summary>Completes after the group has stopped.</summary>
     public Task Completion => Writer.Completion;
 
-    /// <summary>Starts the session, once the instance has its group.</summary>
+    /// <summary>Starts the client session that submits this node's writes. Call it after the group has been created.</summary>
     public void Start() => Writer.Start(_instance.Group);
 
     public T Read<T>(Func<TableCore, T> read)
@@ -71,7 +75,7 @@ internal sealed class TableDriver
             return read(_core);
     }
 
-    /// <summary>Applies commands, on the group's loop.</summary>
+    /// <summary>Applies committed commands. Runs on the group's event loop.</summary>
     public void Apply(ReadOnlySpan<byte[]> commands, in ApplyContext context)
     {
         lock (_lock)
@@ -90,7 +94,7 @@ internal sealed class TableDriver
         Writer.Wake();
     }
 
-    /// <summary>Replaces the replica with a snapshot or an empty table, on the group's loop.</summary>
+    /// <summary>Replaces the replica with a snapshot, or with an empty table if the snapshot is null. Runs on the group's event loop.</summary>
     public void Replace(Queue<ReadOnlyMemory<byte>>? snapshot)
     {
         var core = NewCore();
@@ -104,7 +108,7 @@ internal sealed class TableDriver
         Writer.Wake();
     }
 
-    /// <summary>Releases the rows until a snapshot replaces them, on the group's loop.</summary>
+    /// <summary>Releases the rows to free memory for an incoming snapshot. Runs on the group's event loop.</summary>
     public bool TryUnload()
     {
         lock (_lock)
@@ -117,7 +121,9 @@ internal sealed class TableDriver
         }
     }
 
-    /// <summary>Removes the rows of this process before it leaves. If that fails, they expire with its lease.</summary>
+    /// <summary>
+    /// Removes this process's ephemeral rows before the node leaves the group. If the removal fails, the rows expire when the lease does.
+    /// </summary>
     public async Task ReleaseRowsAsync()
     {
         if (!OwnsRows())
@@ -137,7 +143,10 @@ internal sealed class TableDriver
         bool OwnsRows() => Read(core => core.Leases.ContainsKey(Session));
     }
 
-    /// <summary>Starts the expiration that is due, on the session's loop. Returns when to run again.</summary>
+    /// <summary>
+    /// Checks whether this process needs a lease and, on the leader, starts expiring overdue rows and leases. Returns the time at which to
+    /// call it again. Runs on the <see cref="TableWriter"/> loop.
+    /// </summary>
     public TimeSpan RunUpkeep(out bool needsLease)
     {
         var status = _instance.Group.When.Status.Current;
@@ -151,7 +160,7 @@ internal sealed class TableDriver
                 return TimeSpan.MaxValue;
             var command = _upkeep.TakeCommand(_core, status.Core.Term.Value, _context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds(), _context.Now, out var next);
             if (command is not null)
-                _ = SweepAsync(command, status.Core.Term); // beside the batches, so that a mass expiration does not delay them
+                _ = SweepAsync(command, status.Core.Term); // not awaited, so that a mass expiration does not delay writes
             return next;
         }
     }
@@ -168,7 +177,7 @@ internal sealed class TableDriver
         }
         catch (Exception error) when (error is MosaikException or ObjectDisposedException)
         {
-            // The command is not retried as it was: the next leader decides from its own state.
+            // Do not retry the command. Whichever node leads next decides again what to expire.
             TablesLog.UpkeepFailed(_logger, _instance.StoreId, error.Message);
             await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(FailurePause).ConfigureAwait(false);
         }

@@ -8,7 +8,10 @@ using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Tables.Driver;
 
-/// <summary>A table as the state machine of a group. Callers find their outcomes in the session table, so the replies are unused.</summary>
+/// <summary>
+/// Adapts a table to the state machine interface of a Raft group. The command replies are unused, because callers read their results from
+/// the replicated client sessions (<see cref="TableCore.Sessions"/>).
+/// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     : ICustomMachine, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<byte[]>

@@ -11,7 +11,10 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
 
-/// <summary>The client session of a table, which submits the transactions of this node in order. Every batch renews its lease.</summary>
+/// <summary>
+/// The client session that submits this node's table transactions, in order and in batches. Every batch also renews the lease that keeps
+/// this process's ephemeral rows alive.
+/// </summary>
 internal sealed class TableWriter(TableDriver driver, CollectionInstance instance, GroupsContext context) : SessionDriver<byte[], Unit>(context)
 {
     private const int BatchBytes = 256 * 1024;
@@ -23,21 +26,29 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     private TimeSpan _renewAt;
     private bool _isRetrying, _needsLease;
 
-    /// <summary>Stands for <see cref="TableCommand.Clear"/>, which keeps its place among the transactions but is sent alone.</summary>
+    /// <summary>
+    /// A sentinel proposal for <see cref="TableCommand.Clear"/>. It is queued in order with the transactions, but is sent as a separate
+    /// command.
+    /// </summary>
     public static Proposal ClearAll { get; } = new([], []);
 
-    /// <summary>The duration of the last batch.</summary>
+    /// <summary>How long the last batch took to commit.</summary>
     public TimeSpan RoundTrip { get; private set; }
 
     protected override TimeSpan NextBatchAt => Calls.WaitingCount > 0 ? TimeSpan.Zero : _needsLease ? _renewAt : TimeSpan.MaxValue;
 
     private SessionCore<Call> Calls => field ??= new(Fail);
 
-    /// <summary>Calls time out only in this state, and not while they wait behind batches that commit.</summary>
+    /// <summary>
+    /// Whether progress has stopped: the group is offline, or the batch in flight is being retried or was sent in an earlier term. Calls
+    /// time out only while stalled, and not while they wait behind batches that are committing normally.
+    /// </summary>
     private bool IsStalled => !Group.IsOnline || (IsSending && (_isRetrying || Group.When.Status.Current.Core.Term != _sentIn));
 
-    /// <summary>Returns null if the transaction was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
-    /// <remarks><paramref name="discarded"/> is the value of <see cref="TableDriver.Discarded"/> from before the transaction's reads.</remarks>
+    /// <summary>Submits a transaction. Returns null if it was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
+    /// <remarks>
+    /// The caller must obtain <paramref name="discarded"/> from <see cref="TableDriver.Discarded"/> before the transaction reads any row.
+    /// </remarks>
     public ValueTask<ulong?> SubmitAsync(Proposal proposal, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
     {
         var hasRevisions = Array.Exists(proposal.Conditions, static condition => condition.Revision > 0);
@@ -82,7 +93,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
         try
         {
-            // The session table does not deduplicate a clear command.
+            // Unlike batches, clear commands are not deduplicated, so retry a clear only if it is known not to have been executed.
             var options = clear is null ? UntilApplied : UntilApplied with { Retry = RetryPolicy.IfNotExecuted, Timeout = clear.Timeout };
             await Group.ExecuteAsync(Build(isRetry: false).Encode(), options).ConfigureAwait(false);
             var reply = clear is not null ? null : driver.Read(core => core.Sessions.ReplyTo(number)) ?? throw Offline(OfflineOutcome.Unknown, OfflineReason.Overwritten);

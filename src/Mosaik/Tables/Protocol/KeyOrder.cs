@@ -7,10 +7,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>Converts postcard keys to sort keys, whose bytes have the order of the keys (docs/protocol/tables.md#sort-keys).</summary>
+/// <summary>
+/// Converts postcard-encoded table keys to sort keys: byte strings that sort in the same order as the keys
+/// (docs/protocol/tables.md#sort-keys).
+/// </summary>
 /// <remarks>
-/// Sort keys are persisted, so they are derived from the key's layout, which the members verify, and not from its .NET type as in
-/// <see cref="ByteOrders"/>. This also lets the CLI write keys whose types it does not have.
+/// Sort keys are persisted, so they must be the same on all nodes. They are therefore derived from the key's layout (schema), which the
+/// nodes verify, instead of from the .NET type as in <see cref="ByteOrders"/>. This also lets the CLI write keys without having their .NET
+/// types.
 /// </remarks>
 internal sealed class KeyOrder
 {
@@ -20,7 +24,7 @@ internal sealed class KeyOrder
     private readonly List<PostcardConverter?>? _converters;
     private int _nodes;
 
-    /// <exception cref="NotSupportedException">The type has no order.</exception>
+    /// <exception cref="NotSupportedException">The type cannot be ordered.</exception>
     public KeyOrder(Layout layout, int type, List<PostcardConverter?>? converters = null)
     {
         _converters = converters;
@@ -29,13 +33,16 @@ internal sealed class KeyOrder
 
     private delegate bool Transcoder(ref PostcardReader reader, ref PostcardWriter writer, List<int>? signedEnums);
 
-    /// <summary>Whether the stored order needs <see cref="SignedEnumOrder"/>.</summary>
+    /// <summary>
+    /// Whether the key contains an enum with negative values. Readers must then correct the stored order with
+    /// <see cref="SignedEnumOrder"/>.
+    /// </summary>
     public bool HasSignedEnums { get; private set; }
 
-    /// <summary>Whether a key is a single string or byte array, so that a prefix may end within it.</summary>
+    /// <summary>Whether the key is a single string or byte array. A prefix can then match part of the string instead of whole fields.</summary>
     private bool IsText => _fields is [{ Name: "string" or "bytes" }];
 
-    /// <exception cref="NotSupportedException">The type has no order.</exception>
+    /// <exception cref="NotSupportedException">The type cannot be ordered.</exception>
     public static KeyOrder Of<T>()
     {
         if (Cached<T>.Order is { } order)
@@ -45,7 +52,7 @@ internal sealed class KeyOrder
         return Cached<T>.Order = new(layout, layout.Roles[0].Type, builder.Converters);
     }
 
-    /// <summary>The order of the first role of a layout.</summary>
+    /// <summary>Creates the key order for the first type that a layout describes.</summary>
     public static KeyOrder Of(Layout layout) => new(layout, layout.Roles[0].Type);
 
     /// <exception cref="ArgumentException">The bytes are not a key of the type.</exception>
@@ -69,7 +76,7 @@ internal sealed class KeyOrder
         }
     }
 
-    /// <summary>The range of the sort keys that start with a prefix.</summary>
+    /// <summary>Returns the range of sort keys that start with a prefix.</summary>
     public (KeyBound From, KeyBound To) RangeOf<TPrefix>(TPrefix prefix)
     {
         if (prefix is null)
@@ -85,11 +92,11 @@ internal sealed class KeyOrder
         var (from, signedEnums) = order.BoundOf(ValueForm<TPrefix>.Instance.Converter.Encode(in prefix));
         from = IsText ? from[..^2] : from;
 
-        // No encoded field starts with 0xff, and this upper bound has its enums at the same offsets as the prefix.
+        // Append 0xff to get the upper bound, because no encoded field starts with 0xff. This leaves the prefix's enum bytes unchanged.
         if (signedEnums.Length > 0)
             return (new(from, signedEnums), new([.. from, byte.MaxValue], signedEnums));
 
-        // No sort key starts with 0xff, so that byte is the end of the table.
+        // Increment the prefix to get the upper bound. For an empty prefix, use 0xff, which is greater than every sort key.
         var last = from.AsSpan().LastIndexOfAnyExcept(byte.MaxValue);
         return (new(from, []), new(last < 0 ? [byte.MaxValue] : [.. from.AsSpan(0, last), (byte)(from[last] + 1)], []));
     }
@@ -109,7 +116,10 @@ internal sealed class KeyOrder
         return true;
     }
 
-    /// <summary>The sign and the length come first, so that a small number is short and leaves room in the rank for the next member.</summary>
+    /// <summary>
+    /// Writes one byte with the sign and length, and then only the significant bytes. Small numbers stay short, so more fields fit into the
+    /// first eight bytes of the sort key, which the index compares first.
+    /// </summary>
     private static bool WriteNumber(ref PostcardWriter writer, UInt128 bits, bool isNegative)
     {
         var length = 16 - ((int)UInt128.LeadingZeroCount(isNegative ? ~bits : bits) / 8);
@@ -122,7 +132,10 @@ internal sealed class KeyOrder
 
     private static bool WriteNumber(ref PostcardWriter writer, Int128 number) => WriteNumber(ref writer, (UInt128)number, number < 0);
 
-    /// <summary>Two zeros terminate the bytes. The escapes keep the order, and keep 0xff out of the first position.</summary>
+    /// <summary>
+    /// Writes a byte string, terminated by two zero bytes. The bytes 0x00, 0xfe and 0xff are escaped in a way that preserves the order and
+    /// ensures that the result never starts with 0xff.
+    /// </summary>
     private static bool WriteBytes(ref PostcardWriter writer, scoped ReadOnlySpan<byte> bytes)
     {
         foreach (var value in bytes)
@@ -176,7 +189,8 @@ internal sealed class KeyOrder
                 + "or byte arrays, or a tuple or record of those."),
         };
 
-        // A layout does not say whether an enum is signed. Without the type, a member with the highest bit is taken to be negative.
+        // A layout does not record whether an enum is signed. Treat a value with the top bit set as negative, unless the .NET type is known
+        // to be ulong-based.
         var isSigned = node.IsEnum && node.Members.Any(static member => member.Tag > long.MaxValue) && Type.GetTypeCode(_converters?[type]?.Type) != TypeCode.UInt64;
         HasSignedEnums |= isSigned;
         return [field with { IsSignedEnum = isSigned }];

@@ -5,13 +5,15 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>A transaction in the log. Its writes are applied together if all its conditions hold.</summary>
-/// <param name="Conditions">What the transaction has read.</param>
-/// <param name="Writes">Its writes.</param>
-/// <param name="Conflicts">The number of earlier attempts that conflicted. Transactions yield to one with more conflicts.</param>
+/// <summary>A table transaction as it is stored in the log. Its writes are applied atomically if all its conditions hold.</summary>
+/// <param name="Conditions">The keys and ranges that the transaction has read, which must still be unchanged.</param>
+/// <param name="Writes">The transaction's writes.</param>
+/// <param name="Conflicts">
+/// The number of earlier attempts that conflicted. Under contention, the transaction with more conflicts gets priority.
+/// </param>
 internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, uint Conflicts = 0)
 {
-    /// <summary>An upper bound of the bytes that a condition or a write needs in addition to its arrays.</summary>
+    /// <summary>An upper bound on the encoded size of a condition or a write, excluding its byte arrays.</summary>
     public const int OverheadBytes = 24;
 
     public long CountRead() => Conditions.Sum(static condition => Math.Max(1L, condition.Count));
@@ -22,11 +24,13 @@ internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, u
         CountRead() <= TableLimits.TransactionRows && Writes.Length <= TableLimits.TransactionRows && Array.TrueForAll(Writes, static write => write.IsValid());
 }
 
-/// <summary>A condition on one key, or on a range of keys.</summary>
+/// <summary>The condition that a key, or a range of keys, has not changed since it was read.</summary>
 /// <param name="From">The sort key, or the inclusive start of the range.</param>
 /// <param name="To">The exclusive end of the range, or null for one key.</param>
-/// <param name="Count">The number of rows in the range.</param>
-/// <param name="Revision">The revision of the key's row, or 0 if it has none. In a range, no row may be newer.</param>
+/// <param name="Count">The expected number of rows in the range.</param>
+/// <param name="Revision">
+/// For one key, the row's expected revision, or 0 if the row must not exist. For a range, the highest revision that any row may have.
+/// </param>
 internal readonly record struct ReadCondition(byte[] From, byte[]? To, uint Count, ulong Revision)
 {
     public static ReadCondition OfKey(byte[] sortKey, ulong revision) => new(sortKey, null, 0, revision);
@@ -39,10 +43,12 @@ internal readonly record struct ReadCondition(byte[] From, byte[]? To, uint Coun
 
 /// <summary>A change of one row.</summary>
 /// <param name="Kind">The operation.</param>
-/// <param name="SortKey">The row.</param>
+/// <param name="SortKey">The row's sort key.</param>
 /// <param name="Content">For a set operation, the length-prefixed key and value.</param>
 /// <param name="Lifetime">When the row expires.</param>
-/// <param name="Milliseconds">The duration or the Unix time, if the lifetime has one.</param>
+/// <param name="Milliseconds">
+/// The time to live for <see cref="LifetimeKind.Duration"/>, or the Unix time for <see cref="LifetimeKind.Until"/>.
+/// </param>
 internal readonly record struct RowWrite(WriteKind Kind, byte[] SortKey, byte[] Content, LifetimeKind Lifetime = default, long Milliseconds = 0)
 {
     public long CountBytes() => SortKey.Length + Content.Length + Proposal.OverheadBytes;

@@ -10,7 +10,10 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
 {
     public ValueCodec<TValue> Values => values;
 
-    /// <summary>The order of the keys. The CLI sets it from the members' layout.</summary>
+    /// <summary>
+    /// Converts keys to sort keys. The CLI does not have the key type, so it sets this property from the schema that the table's members
+    /// report.
+    /// </summary>
     public KeyOrder Order { get => field ??= KeyOrder.Of<TKey>(); set; }
 
     public byte[] SortKeyOf(TKey key) => BoundOf(key).SortKey;
@@ -18,7 +21,10 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
     public KeyBound BoundOf(TKey key) =>
         key is null ? throw new ArgumentNullException(nameof(key)) : Order.BoundOf(ValueForm<TKey>.Instance.Converter.Encode(in key));
 
-    /// <summary>Encodes a row. The value keeps the members of <paramref name="original"/> that this release does not know.</summary>
+    /// <summary>
+    /// Encodes a write that sets a row. Unknown fields in <paramref name="original"/>, which another application version has written, are
+    /// preserved.
+    /// </summary>
     public RowWrite Set(byte[] sortKey, TKey key, TValue value, RowLifetime lifetime, TableItem? original = null)
     {
         byte[] keyBytes, valueBytes;
@@ -37,7 +43,7 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         return new RowWrite(WriteKind.Set, sortKey, TableItem.ContentOf(keyBytes, valueBytes), lifetime.Kind, lifetime.Milliseconds);
     }
 
-    /// <summary>Encodes a removal or a renewal.</summary>
+    /// <summary>Encodes a write that removes a row or changes its lifetime.</summary>
     public RowWrite Change(WriteKind kind, TKey key, RowLifetime lifetime = default)
     {
         var sortKey = SortKeyOf(key);

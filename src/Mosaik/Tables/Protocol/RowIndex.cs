@@ -6,9 +6,9 @@ using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>An index of table rows, ordered by a 64-bit rank and then by key.</summary>
+/// <summary>An index of table rows, ordered by a 64-bit rank (such as the expiration time) and then by key.</summary>
 /// <param name="rankOf">Returns the rank of a row, or null if the row does not belong in this index.</param>
-/// <param name="weigh">Returns the size of a row, if the index sums them.</param>
+/// <param name="weigh">Returns the size of a row. It is null if the index does not track its total size.</param>
 internal sealed class RowIndex(Func<TableItem, ulong?> rankOf, Func<StoredItem, int>? weigh = null)
 {
     public TreeEditor<StoredItem> Tree { get; } = new(weigh);
@@ -47,7 +47,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf, Func<StoredItem, 
         if (rankOf(row) is not { } rank || Count == 0)
             return null;
 
-        // A sweep always removes the first row, which needs no search.
+        // Fast path: expiration removes rows from the front of the index, which needs no search.
         var (path, old) = (default(TreePath), (StoredItem?)Tree[0]);
         if (old != row && !Tree.TryFind(new RowProbe(rank, row.KeyBytes), out path, out old))
             return null;
@@ -56,7 +56,7 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf, Func<StoredItem, 
     }
 }
 
-/// <summary>A position in a <see cref="RowIndex"/>.</summary>
+/// <summary>A search key for a <see cref="RowIndex"/>.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly ref struct RowProbe(ulong rank, ReadOnlySpan<byte> sortKey) : ITreeProbe<StoredItem>
 {
@@ -79,7 +79,7 @@ internal readonly ref struct RowProbe(ulong rank, ReadOnlySpan<byte> sortKey) : 
     public int CompareTo(StoredItem item) => _sortKey.SequenceCompareTo(item.KeyBytes);
 }
 
-/// <summary>Reads a tree of rows in the order of their keys.</summary>
+/// <summary>Queries on a tree of rows that is sorted by key.</summary>
 internal static class RowTrees
 {
     public static TableItem? Find(this Tree<StoredItem> rows, byte[] sortKey) => rows.TryFind(RowProbe.Of(sortKey), out var row) ? (TableItem)row : null;
@@ -93,7 +93,10 @@ internal static class RowTrees
         return (start, condition.To is { } to ? Math.Max(0, rows.PositionOf(to) - start) : isFound ? 1 : 0);
     }
 
-    /// <summary>Whether a condition holds. A range is unchanged if it has no newer row, which rules out insertions, and has lost no row.</summary>
+    /// <summary>
+    /// Whether a condition holds. A range is unchanged if no row has a newer revision, which rules out insertions and updates, and the row
+    /// count is the same, which rules out removals.
+    /// </summary>
     public static bool Satisfies(this Tree<StoredItem> rows, ReadCondition condition)
     {
         if (condition.To is null)

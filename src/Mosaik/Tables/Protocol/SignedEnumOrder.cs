@@ -3,14 +3,15 @@ using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>Presents rows in the order of their keys if a key has an enum with negative members (docs/protocol/tables.md#sort-keys).</summary>
+/// <summary>Corrects the row order of tables whose keys contain an enum with negative values (docs/protocol/tables.md#sort-keys).</summary>
 /// <remarks>
-/// Stored sort keys encode such an enum as an unsigned number. Among rows whose earlier key fields are equal, negative values are therefore
-/// stored last, and a reader rotates them to the front. Here, an index refers to key order, and a position to the stored order.
+/// Sort keys encode enums as unsigned numbers. Within each block of rows whose earlier key fields are equal, negative values are therefore
+/// stored last, and readers must move them to the front. In this class, "index" means a row's place in the correct key order, and
+/// "position" means its place in the stored order.
 /// </remarks>
 internal static class SignedEnumOrder
 {
-    /// <summary>The number of rows before a key.</summary>
+    /// <summary>Returns the number of rows that precede a key in key order.</summary>
     public static int IndexOf(this Tree<StoredItem> rows, KeyBound key)
     {
         var index = rows.PositionOf(key.SortKey);
@@ -35,7 +36,7 @@ internal static class SignedEnumOrder
         return rows[index];
     }
 
-    /// <summary>The ranges of sort keys that make up a range of keys.</summary>
+    /// <summary>Splits a range in key order into the corresponding ranges in stored order.</summary>
     public static (byte[] From, byte[] To)[] StoredRanges(KeyBound from, KeyBound to)
     {
         if (from.SignedEnums.Length + to.SignedEnums.Length == 0)
@@ -47,7 +48,8 @@ internal static class SignedEnumOrder
 
     private static bool IsLess(byte[] one, byte[] other) => one.AsSpan().SequenceCompareTo(other) < 0;
 
-    // A negative value has eight bytes, the first of which has its high bit set.
+    // An encoded number starts with 0x80 plus its length. A negative value has eight bytes and its top bit set, so it sorts at or after
+    // 0x88 0x80.
     private static (byte[] Start, byte[] Negative, byte[] End) BlockOf(KeyBound key, int offset) =>
         ([.. key.SortKey.AsSpan(0, offset), 0x80], [.. key.SortKey.AsSpan(0, offset), 0x88, 0x80], [.. key.SortKey.AsSpan(0, offset), 0x89]);
 
@@ -58,5 +60,5 @@ internal static class SignedEnumOrder
         .Any(block => !IsLess(sortKey, block.Start) && IsLess(sortKey, block.End) && IsLess(sortKey, block.Negative) != IsLess(key.SortKey, block.Negative));
 }
 
-/// <summary>A sort key, with the offsets of its enums that have negative members.</summary>
+/// <summary>A sort key, with the byte offsets of its enum fields that can be negative.</summary>
 internal readonly record struct KeyBound(byte[] SortKey, int[] SignedEnums);

@@ -29,16 +29,21 @@ internal abstract partial record TableCommand
 
     public byte[] Encode() => PostcardSerializer.Default.Encode(this);
 
-    /// <summary>Independent transactions of one process. Every batch renews the lease of that process.</summary>
+    /// <summary>
+    /// Applies several independent transactions from one process. It also renews the lease that keeps that process's ephemeral rows alive.
+    /// </summary>
     internal sealed record Batch(CommandNumber Number, Proposal[] Proposals) : TableCommand;
 
     /// <summary>Removes rows whose time to live has passed.</summary>
     internal sealed record Expire : TableCommand;
 
-    /// <summary>Suspends rows of a silent process, unless it has renewed its lease after <paramref name="Renewal"/>.</summary>
+    /// <summary>
+    /// Hides the ephemeral rows of a process whose lease has expired, until that process reconnects. The command has no effect if the
+    /// process has renewed its lease since batch number <paramref name="Renewal"/>.
+    /// </summary>
     internal sealed record Revoke(ulong Owner, ulong Renewal) : TableCommand;
 
-    /// <summary>Removes rows of a process that closes the table.</summary>
+    /// <summary>Removes the ephemeral rows of a process that is closing the table.</summary>
     internal sealed record Release(ulong Owner) : TableCommand;
 
     /// <summary>Adds a row for a migration.</summary>

@@ -6,14 +6,18 @@ namespace Mosaik.Tables.Protocol;
 // Estimates the table's size on the heap, for the memory quota. The estimates are not part of the replicated state.
 internal sealed partial class TableCore
 {
-    // The measured bytes of a row's objects with its share of the tree, of a place in another index, and of a dictionary entry.
+    // Measured overheads in bytes. RowOverhead is a row's objects plus its share of the tree nodes, IndexOverhead is one entry in a
+    // secondary index, and LookupOverhead is one dictionary entry.
     private const int RowOverhead = 104, IndexOverhead = 54, LookupOverhead = 96;
 
     public long HeapBytes => _rows.Tree.Weight + ((long)Count * RowOverhead) + ((long)(_byExpiry.Count + _byOwner.Count) * IndexOverhead);
 
     public long TombstoneHeapBytes => _tombstoneBytes + ((long)_tombstonesByAge.Count * (RowOverhead + LookupOverhead));
 
-    /// <summary>Returns the bytes that a transaction would add to the given rows. Without rows, the result is an upper bound.</summary>
+    /// <summary>
+    /// Returns how many bytes a transaction would add to the table. If <paramref name="rows"/> is omitted, replaced rows are not
+    /// subtracted, so the result is an upper bound.
+    /// </summary>
     public static long GrowthOf(Proposal proposal, Tree<StoredItem> rows = default)
     {
         long growth = 0;

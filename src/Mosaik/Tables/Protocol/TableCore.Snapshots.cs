@@ -12,7 +12,7 @@ internal sealed partial class TableCore
 {
     private const int ChunkBytes = 64 * 1024;
 
-    /// <summary>Takes a snapshot. It copies no row, and later commands do not change it.</summary>
+    /// <summary>Takes a snapshot without copying any rows. Later commands do not affect the snapshot.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Save()
     {
         var header = new SavedTable(
@@ -21,7 +21,9 @@ internal sealed partial class TableCore
             .Concat(ChunksOf(_rows.Tree.Freeze())).Concat(ChunksOf(_tombstonesByAge.Tree.Freeze()));
     }
 
-    /// <summary>Loads a snapshot into a new core, and releases each chunk that it has read.</summary>
+    /// <summary>
+    /// Loads a snapshot into this instance, which must be new. Chunks are dequeued as they are read, so that their memory can be freed.
+    /// </summary>
     /// <exception cref="InvalidDataException">The snapshot is malformed.</exception>
     public void Load(Queue<ReadOnlyMemory<byte>> pieces)
     {
@@ -49,7 +51,10 @@ internal sealed partial class TableCore
         }
     }
 
-    /// <summary>Releases the rows of a core that a snapshot will replace. The sessions and leases stay, because this node's writer reads them.</summary>
+    /// <summary>
+    /// Releases the rows to free memory for an incoming snapshot. The client sessions and leases are kept, because this node still reads
+    /// them when it submits writes.
+    /// </summary>
     public void Unload()
     {
         foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _tombstonesByAge])
@@ -57,7 +62,7 @@ internal sealed partial class TableCore
         _tombstones.Clear();
     }
 
-    // In the caller's frame, the temporary list would keep all chunks alive.
+    // Not inlined, because the temporary list would otherwise stay in the caller's stack frame and keep all chunks alive.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private int LoadSessions(Queue<ReadOnlyMemory<byte>> pieces) => Sessions.Load([.. pieces]);
 
@@ -84,7 +89,7 @@ internal sealed partial class TableCore
     }
 }
 
-/// <summary>The chunk of a snapshot that precedes the rows and the tombstones.</summary>
+/// <summary>The snapshot header, which precedes the rows and the tombstones.</summary>
 [GenerateShape]
 internal sealed partial record SavedTable(ulong Revision, ulong Horizon, long Time, uint Items, Epoch[] Epochs, (ulong Owner, ulong Renewal)[] Leases);
 

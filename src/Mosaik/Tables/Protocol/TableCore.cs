@@ -10,7 +10,8 @@ namespace Mosaik.Tables.Protocol;
 
 /// <summary>
 /// The state machine of a table (docs/protocol/tables.md). It treats keys and values as opaque bytes, so it behaves the same in every
-/// release.
+/// application version. An ephemeral row is owned by a client session. When that session's lease expires, the row is suspended: it becomes
+/// a tombstone that keeps its value, and is restored if the session returns.
 /// </summary>
 internal sealed partial class TableCore(TableLimits limits)
 {
@@ -27,14 +28,14 @@ internal sealed partial class TableCore(TableLimits limits)
 
     public SessionTable Sessions { get; } = new();
 
-    /// <summary>Is called for each rejected transaction, with the condition that failed.</summary>
+    /// <summary>Called for each rejected transaction, with the condition that failed.</summary>
     public Action<Proposal, ReadCondition>? Rejected { get; init; }
 
     public ulong Revision { get; private set; }
 
     public int Count => _rows.Count;
 
-    /// <summary>The agreed Unix time of the last command, in milliseconds.</summary>
+    /// <summary>The timestamp of the last command, in Unix milliseconds. It comes from the log, so it is the same on all members.</summary>
     public long Time { get; private set; }
 
     /// <summary>How many rows this instance has expired. It is not part of the replicated state.</summary>
@@ -43,15 +44,18 @@ internal sealed partial class TableCore(TableLimits limits)
     /// <summary>The earliest time at which a row expires, or <see cref="long.MaxValue"/>.</summary>
     public long NextExpiry => _byExpiry.Count == 0 ? long.MaxValue : _byExpiry[0].ExpiresAt;
 
-    /// <summary>The sessions that own rows, each with the number of its last batch.</summary>
+    /// <summary>Maps each session that owns ephemeral rows to the sequence number of its last batch.</summary>
     public IReadOnlyDictionary<ulong, ulong> Leases => _leases;
 
-    /// <summary>Receives the content of each row that a command has written.</summary>
+    /// <summary>An optional list that collects the content of each row that a command writes.</summary>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
 
     private Dictionary<byte[], TableItem>.AlternateLookup<ReadOnlySpan<byte>> Tombstones => _tombstones.GetAlternateLookup<ReadOnlySpan<byte>>();
 
-    /// <summary>Reads the reply to a batch: null if a transaction was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
+    /// <summary>
+    /// Reads one transaction's result from a batch reply: null if the transaction was rejected, 0 if it changed nothing, and otherwise its
+    /// revision.
+    /// </summary>
     public static ulong? OutcomeOf(byte[] reply, int proposal) =>
         BinaryPrimitives.ReadUInt64LittleEndian(reply.AsSpan(proposal * sizeof(ulong))) is > 0 and var outcome ? outcome - 1 : null;
 
@@ -81,7 +85,7 @@ internal sealed partial class TableCore(TableLimits limits)
                 Commit(new Proposal([], [copy.Write]), session: 0);
                 break;
             case TableCommand.Clear:
-                for (; Count > 0; TrimTombstones()) // a full heap has no room for a tombstone of every row
+                for (; Count > 0; TrimTombstones()) // trim after each row, because a tombstone for every row might not fit in memory
                     Store(TombstoneOf(_rows[0], TableChangeKind.Removed, NextRevision()));
                 break;
             case null:
@@ -135,7 +139,10 @@ internal sealed partial class TableCore(TableLimits limits)
         return revision ?? 0;
     }
 
-    /// <summary>The leader's sweep may lag, but a transaction must never depend on a row whose time has passed.</summary>
+    /// <summary>
+    /// Expires the overdue rows that a transaction reads or writes. The leader's periodic expiration may lag, and a transaction must never
+    /// see an expired row.
+    /// </summary>
     private void ExpireRowsOf(Proposal proposal)
     {
         foreach (var keys in proposal.Conditions.Concat(proposal.Writes.Select(static write => ReadCondition.OfKey(write.SortKey, 0))))
@@ -175,7 +182,8 @@ internal sealed partial class TableCore(TableLimits limits)
 
     private ulong NextRevision()
     {
-        // A recreated or twice restored table repeats terms, but not at the same millisecond.
+        // Each term starts a new change feed epoch. The epoch id includes the time, because terms can repeat after a table is recreated or
+        // restored from a backup.
         if (_epochs[^1].Term != _term)
             _epochs = [.. _epochs.TakeLast(TableLimits.Epochs - 1), new Epoch((_term << 48) ^ (ulong)Time, _term, Revision)];
         return ++Revision;

@@ -5,8 +5,13 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>A row, or the tombstone of a row. Part 0 is its key, and part 1 its value.</summary>
-/// <remarks>One array holds the length of the sort key, the sort key and the parts. Only a subclass has the fields that most rows do not need.</remarks>
+/// <summary>
+/// A table row, or the tombstone of a removed row. <c>Part(0)</c> returns the encoded key, and <c>Part(1)</c> returns the encoded value.
+/// </summary>
+/// <remarks>
+/// A single array holds the sort key's length, the sort key, the key and the value. To save memory, the expiration time, owner and change
+/// kind are stored in a subclass, which most rows do not need.
+/// </remarks>
 internal class TableItem : StoredItem
 {
     private readonly byte[] _data;
@@ -54,7 +59,7 @@ internal class TableItem : StoredItem
 
     public bool IsOverdue(long time) => ExpiresAt != 0 && ExpiresAt <= time;
 
-    /// <summary>Returns a version with the same key and value, which it does not copy.</summary>
+    /// <summary>Returns a row with new metadata that shares this row's key and value bytes.</summary>
     public TableItem With(ulong revision, long expiresAt, ulong owner, TableChangeKind kind) => Of(_data, revision, expiresAt, owner, kind);
 
     private static TableItem Of(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) =>
@@ -74,7 +79,10 @@ internal class TableItem : StoredItem
 /// <param name="SortKey">The key in an order-preserving encoding.</param>
 /// <param name="Content">The length-prefixed key and value.</param>
 /// <param name="Revision">The revision of the last change.</param>
-/// <param name="ExpiresAt">The Unix time in milliseconds at which the row expires, or 0.</param>
-/// <param name="Owner">The session of the process that owns the row, or 0. A tombstone with an owner is a suspended row, and keeps its value.</param>
-/// <param name="Kind">The last change.</param>
+/// <param name="ExpiresAt">The Unix time in milliseconds at which the row expires, or 0 if it has no time to live.</param>
+/// <param name="Owner">
+/// The session id of the process that owns an ephemeral row, or 0. If the owner's lease expires, the row becomes a tombstone that keeps its
+/// owner and value, so that it can be restored.
+/// </param>
+/// <param name="Kind">The kind of the last change.</param>
 internal readonly record struct SavedRow(byte[] SortKey, byte[] Content, ulong Revision, long ExpiresAt, ulong Owner, TableChangeKind Kind);

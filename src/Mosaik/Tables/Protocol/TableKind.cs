@@ -5,7 +5,7 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>The descriptor of tables (docs/protocol/tables.md). Rust has no such kind.</summary>
+/// <summary>Describes tables as a kind of collection (docs/protocol/tables.md). The Rust implementation has no tables.</summary>
 internal sealed record TableKind() : CollectionKind("table", "mosaik.net/collections/table/1", "", "key", "value")
 {
     public static TableKind Instance { get; } = new()
@@ -25,6 +25,6 @@ internal sealed record TableKind() : CollectionKind("table", "mosaik.net/collect
         return new(table.Load, (command, time) => table.Apply(command, term: 0, time), () => Export(table.Freeze().Items));
     }
 
-    // An ephemeral row belongs to a running process, so no export has it.
+    // Exports omit ephemeral rows, because those rows belong to a running process.
     protected override long? ExpiryOf(StoredItem item) => item is TableItem { Owner: 0 } row ? row.ExpiresAt : null;
 }

@@ -2,10 +2,14 @@ using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>The bounds of a table. They decide what a command does, so all members and releases must agree on them.</summary>
-/// <param name="Tombstones">How many removals the change feed remembers. Tests use a small number.</param>
-/// <param name="SweepRows">How many rows one command expires, suspends or restores.</param>
-/// <param name="RetainedCommands">How many commands the log keeps for lagging members. This bound alone may differ between members.</param>
+/// <summary>
+/// The limits of a table. They affect the results of commands, so they must be the same on all members and in all Mosaik versions.
+/// </summary>
+/// <param name="Tombstones">The maximum number of tombstones kept for the change feed. Tests use a small number.</param>
+/// <param name="SweepRows">The maximum number of rows that one command expires, suspends or restores.</param>
+/// <param name="RetainedCommands">
+/// How many commands the log keeps for lagging members. This is the only limit that may differ between members.
+/// </param>
 internal sealed record TableLimits(int Tombstones = 100_000, int SweepRows = 1024, int RetainedCommands = 100_000)
 {
     public const int KeyBytes = 4096;

@@ -11,7 +11,7 @@ namespace Mosaik.Tables.Protocol;
 /// <param name="rows">The rows, in the order of their keys.</param>
 /// <param name="tombstones">The recent removals, in the order of their revisions.</param>
 /// <param name="horizon">The revision of the newest removal whose tombstone was discarded.</param>
-/// <param name="epochs">The recent epochs, the current one last.</param>
+/// <param name="epochs">The recent epochs (one for each leader term), oldest first.</param>
 internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<StoredItem> tombstones, ulong horizon, ImmutableArray<Epoch> epochs)
     : CollectionState(revision, rows, default)
 {
@@ -19,13 +19,22 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
 
     public TableCheckpoint Checkpoint => CheckpointAt(Revision);
 
-    /// <summary>Every collection publishes the same empty state until it has applied a command.</summary>
+    /// <summary>
+    /// Casts a published state to a table state. Before the first command, a table publishes the generic empty state, which maps to an
+    /// empty table.
+    /// </summary>
     public static TableState Of(CollectionState state) => state as TableState ?? Initial;
 
-    /// <summary>A table publishes a state only after a change, which may have left nothing but a tombstone.</summary>
+    /// <summary>
+    /// Compares by reference, because every published table state contains a change. Comparing the rows would miss a change that only added
+    /// a tombstone.
+    /// </summary>
     public override bool HasItemsOf(CollectionState other) => ReferenceEquals(this, other);
 
-    /// <summary>The latest change of each key after a checkpoint, in the order of revisions. A null row is a reset.</summary>
+    /// <summary>
+    /// Returns the latest change of each key after a checkpoint, in revision order. A null row signals a reset: the reader must discard its
+    /// copy, and all rows follow.
+    /// </summary>
     /// <param name="checkpoint">The reader's position.</param>
     /// <param name="before">The state at the checkpoint if the reader has it, which avoids a scan of all rows.</param>
     public IEnumerable<(TableItem? Row, TableCheckpoint Checkpoint)> ChangesAfter(TableCheckpoint checkpoint, TableState? before)
@@ -48,9 +57,10 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
 
         changes.Sort(static (one, other) => one.Revision != other.Revision ? one.Revision.CompareTo(other.Revision) : StoredItem.CompareKeys(one, other));
 
-        // A checkpoint within a transaction lies before that transaction, so a reader that resumes there misses none of its rows.
-        // In the transaction at which it has resumed, the checkpoint also counts the remaining rows, so that a small page makes progress.
-        // Later writes only take rows out of that transaction, so counting from its end skips none.
+        // All rows of a transaction share one revision. A checkpoint in the middle of a transaction therefore points to the previous
+        // revision, so that a resuming reader misses none of the rows. A reader with small pages could then repeat one large transaction
+        // forever. To prevent that, checkpoints in the first transaction after resuming also record how many of its rows remain. The count
+        // is taken from the end, which is safe: later writes can only move rows out of the transaction, so no row is skipped.
         var resumed = isReset || before is not null ? 0 : changes.TakeWhile(row => row.Revision == changes[0].Revision).Count();
         var first = resumed > 0 && checkpoint.Remaining > 0 && changes[0].Revision == after + 1 ? Math.Max(0, resumed - checkpoint.Remaining) : 0;
         for (var i = first; i < changes.Count; i++)
@@ -59,7 +69,10 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
 
     private TableCheckpoint CheckpointAt(ulong delivered, ulong scanStart = 0, int remaining = 0) => new(epochs[^1].Id, Revision, delivered, scanStart, remaining);
 
-    /// <summary>Whether the state that issued a checkpoint is in this state's past. A restored or recreated table reuses revisions.</summary>
+    /// <summary>
+    /// Whether a checkpoint was issued by this state or one of its predecessors. The revision alone is not enough, because a restored or
+    /// recreated table reuses revisions.
+    /// </summary>
     private bool DescendsFrom(TableCheckpoint checkpoint)
     {
         var end = Revision;
@@ -73,8 +86,8 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     }
 }
 
-/// <summary>The revisions that one leader has assigned.</summary>
-/// <param name="Id">Distinguishes the epoch from those of other histories of the table.</param>
+/// <summary>A range of consecutive revisions that were assigned in one leader term.</summary>
+/// <param name="Id">An id that stays unique even if the table is restored or recreated.</param>
 /// <param name="Term">The leader's term.</param>
 /// <param name="After">The last revision before the epoch.</param>
 [StructLayout(LayoutKind.Auto)]

@@ -5,7 +5,8 @@ namespace Mosaik.Tables.Protocol;
 /// <summary>Decides when the leader expires rows and leases (docs/protocol/tables.md#expiration).</summary>
 internal sealed class UpkeepCore
 {
-    // The shortest interval batches rows that expire one after another. The longest one notices a jump of the wall clock.
+    // MinInterval lets one command cover rows that expire in quick succession. MaxInterval limits how long a wall-clock jump goes
+    // unnoticed.
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(10), MaxInterval = TimeSpan.FromSeconds(5);
 
     private readonly LeaseTracker _tracker = new(session: 0, TableLimits.Lease);
@@ -13,20 +14,21 @@ internal sealed class UpkeepCore
     private TimeSpan _sweepAt;
     private ulong? _term;
 
-    /// <summary>The command that the leader should execute now, or null.</summary>
+    /// <summary>Returns the command that the leader should execute now, or null if nothing is due.</summary>
     /// <param name="table">The leader's replica.</param>
-    /// <param name="term">Its term.</param>
-    /// <param name="wall">Its Unix time in milliseconds.</param>
-    /// <param name="now">Its monotonic time.</param>
-    /// <param name="next">When to ask again, unless the table changes.</param>
+    /// <param name="term">The leader's term.</param>
+    /// <param name="wall">The wall-clock time, in Unix milliseconds.</param>
+    /// <param name="now">The monotonic time.</param>
+    /// <param name="next">Receives the time at which to call this method again. Also call it when the table changes.</param>
     public TableCommand? TakeCommand(TableCore table, ulong term, long wall, TimeSpan now, out TimeSpan next)
     {
-        // No process could renew its lease while there was no leader.
+        // Restart all lease timeouts in a new term, because no process could renew its lease while there was no leader.
         if (_term != term)
             _tracker.Clear();
         _term = term;
 
-        // Owners do not rely on their leases for mutual exclusion, so a batch number can stand in for the time of a renewal.
+        // The tracker expects a renewal time, but receives the owner's batch number. That is sufficient, because these leases are not used
+        // for mutual exclusion.
         foreach (var (owner, renewal) in table.Leases)
             _tracker.OnRenewed(owner, new TimeSpan((long)renewal), TableLimits.Lease, now);
         next = now;
@@ -43,7 +45,8 @@ internal sealed class UpkeepCore
         if (table.Time != _agreed.Time)
             _agreed = (table.Time, now);
 
-        // The agreed time also advances under a leader whose clock is behind.
+        // This leader's wall clock may be behind the table's replicated time. So also extrapolate the replicated time, and use whichever is
+        // later.
         var left = table.NextExpiry - Math.Max(wall, _agreed.Time + (long)(now - _agreed.At).TotalMilliseconds);
         if (table.NextExpiry <= table.Time || (left <= 0 && now >= _sweepAt))
         {

@@ -15,8 +15,8 @@ namespace Mosaik.Codecs.Protocol.Rust;
 internal delegate void HashInputWriter(ref PostcardReader value, ref PostcardWriter hashed);
 
 /// <summary>
-/// Reproduces the hash input of keys on Rust members: integers at full width, strings with a terminator, lists with their length, records
-/// field by field, and enum variants by their discriminant.
+/// Reproduces the bytes that Rust nodes hash for a key, which determine the key order in their snapshots. Rust hashes integers at full
+/// width, strings with a terminator, lists with their length, records field by field, and enum variants by their discriminant.
 /// </summary>
 internal static class RustKeys
 {
@@ -96,7 +96,7 @@ internal static class RustKeys
         if (!shape.IsTupleType && $"{shape.Type.Namespace}.".StartsWith("System.", StringComparison.Ordinal))
             return null;
 
-        // A nullable member is an option on the wire, but may not be an option in Rust.
+        // A nullable reference property is serialized as an option, but the Rust field may not be an Option, so its hash input is unknown.
         var members = PostcardSerializer.MembersOf(shape);
         return members.All(p => p.PropertyType.Type.IsValueType || p.IsGetterNonNullable || shape.IsTupleType)
             ? Concat([.. members.Select(p => Of(p.PropertyType, visiting))])

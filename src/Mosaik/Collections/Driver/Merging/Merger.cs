@@ -9,7 +9,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver.Merging;
 
-/// <summary>Proposes the commands of a collection's merges, and publishes their reports. A merge is accessed only on the group's loop.</summary>
+/// <summary>
+/// Runs a collection's merges, which reapply the local changes that were rolled back when a network partition healed. It submits each
+/// merge's commands to the group and publishes a report. A <see cref="Merge"/> is accessed only on the group's event loop.
+/// </summary>
 internal sealed class Merger(CollectionInstance instance, GroupsContext context, ILogger logger)
 {
     private readonly TaskSet _tasks = new(context.Scheduler);
@@ -20,7 +23,7 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
     /// <summary>Whether rolled-back changes are still being merged.</summary>
     public bool IsMerging => Volatile.Read(ref _running) > 0;
 
-    /// <summary>Starts the driver once the group exists.</summary>
+    /// <summary>Starts monitoring the group. Call it after the group has been created.</summary>
     public void Start() => _tasks.Start(WatchGroupAsync);
 
     /// <summary>Waits for the background tasks, which stop with the group.</summary>

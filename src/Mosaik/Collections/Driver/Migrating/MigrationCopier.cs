@@ -5,7 +5,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Driver.Migrating;
 
-/// <summary>Converts the source and, on the target's leader, writes the result (docs/protocol/migrations.md#copying).</summary>
+/// <summary>
+/// Converts the items of a migration's source collection and writes them to the target collection. Only the target's leader writes.
+/// Progress is stored as a <see cref="MigrationRecord"/> in a replicated register (docs/protocol/migrations.md#copying).
+/// </summary>
 internal sealed class MigrationCopier(CollectionInstance target, CollectionMigration migration, MigrationPlan plan, Func<Func<byte[], int>> scratch)
 {
     private const int BatchItems = 4096;
@@ -31,8 +34,10 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         }
     }
 
-    /// <summary>Makes one attempt. Returns the number of items if it has completed the migration.</summary>
-    /// <exception cref="MigrationFailure">Another attempt would fail too.</exception>
+    /// <summary>
+    /// Makes one attempt to copy the source. Returns the number of items copied if this attempt completed the copy; otherwise, null.
+    /// </summary>
+    /// <exception cref="MigrationFailure">The migration has failed, and retrying will not help.</exception>
     public async Task<int?> CopyAsync(CollectionReader source, Register<string> register, CancellationToken stop)
     {
         var term = target.Group.When.Status.Current.Core.Term;
@@ -53,7 +58,8 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         var (commands, digest) = (Convert(source), MigrationPlan.DigestOf(state));
         var copied = record is { IsComplete: false } ? record.Digest : MigrationRecord.NoDigest;
 
-        // The claim keeps earlier leaders from completing. The check after it keeps this node from overriding the claim of a later one.
+        // Writing this term to the progress record fences off earlier leaders, whose next compare-exchange fails. Then check leadership
+        // again, in case this node has just overwritten a later leader's record.
         if (!source.State.HasItemsOf(state)
             || !await TryRecordAsync(new MigrationRecord(IsComplete: false, term.Value, copied)).ConfigureAwait(false)
             || !await IsLeaderInTermAsync(term, stop).ConfigureAwait(false))
@@ -81,7 +87,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         }
     }
 
-    /// <summary>Completes the record for a target that is in use although the record was lost.</summary>
+    /// <summary>Marks the migration as complete when the target is already in use but the progress record has been lost.</summary>
     public async Task AdoptAsync(CollectionReader source, Register<string> register, CancellationToken stop)
     {
         var seen = await register.GetAsync(stop).ConfigureAwait(false);
@@ -91,7 +97,10 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         await CompleteWithoutCopyAsync(source.State, register, seen, stop).ConfigureAwait(false);
     }
 
-    /// <summary>Keeps the target as it is. If the source has items, nothing is known about them, so they count as late writes.</summary>
+    /// <summary>
+    /// Marks the migration as complete without changing the target. It is unknown whether the source's items were ever copied, so any items
+    /// are reported as late writes (writes made after the copy).
+    /// </summary>
     private async Task CompleteWithoutCopyAsync(CollectionState source, Register<string> register, Optional<string> seen, CancellationToken stop)
     {
         var digest = source.Items.Count == 0 ? MigrationPlan.DigestOf(source) : MigrationRecord.NoDigest;

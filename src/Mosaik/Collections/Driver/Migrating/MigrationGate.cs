@@ -10,7 +10,7 @@ namespace Mosaik.Collections.Driver.Migrating;
 /// </summary>
 internal sealed class MigrationGate(StoreId store, GroupsContext context)
 {
-    /// <summary>Calls beyond this limit fail immediately.</summary>
+    /// <summary>The maximum number of waiting calls. Further calls fail immediately.</summary>
     private const int MaxWaiting = 65_536;
 
     private readonly Lock _lock = new();
@@ -20,7 +20,7 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
 
     public bool IsOpen => _isOpen;
 
-    /// <summary>Why the gate is closed, as a clause.</summary>
+    /// <summary>Why the gate is closed, phrased to be embedded in a sentence.</summary>
     public string Reason => _closure.Reason;
 
     public CollectionOfflineException<T> PendingError<T>(T arguments) => new(store, arguments, OfflineReason.MigrationPending, Reason);
@@ -36,7 +36,7 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
         }
     }
 
-    /// <summary>Starts the waiting calls in their order, before any later call.</summary>
+    /// <summary>Opens the gate. The waiting calls start in arrival order, before any new call.</summary>
     public void Open()
     {
         lock (_lock)
@@ -50,7 +50,7 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     /// <param name="arguments">The caller's arguments, for exceptions.</param>
     /// <param name="start">Submits the call, without blocking.</param>
     /// <param name="timeout">How long the call waits for the gate.</param>
-    /// <param name="cancellationToken">Withdraws a call that is still waiting.</param>
+    /// <param name="cancellationToken">Cancels the call while it is waiting for the gate.</param>
     public async ValueTask<T> PassAsync<TArguments, T>(TArguments arguments, Func<ValueTask<T>> start, TimeSpan timeout, CancellationToken cancellationToken)
     {
         var decided = new Signal(context.Scheduler, context.TimeProvider);

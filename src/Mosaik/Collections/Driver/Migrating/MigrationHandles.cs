@@ -7,19 +7,28 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Driver.Migrating;
 
-/// <summary>The handles of the source and of the progress record, which a migration keeps open along with its target.</summary>
+/// <summary>
+/// The two collections that a migration keeps open in addition to its target: the source, and the register that records progress.
+/// </summary>
 /// <param name="Source">The old collection.</param>
-/// <param name="Record">The register with the <see cref="MigrationRecord"/>; it is a <see cref="Register{T}"/> on a writer.</param>
+/// <param name="Record">
+/// The register that stores the <see cref="MigrationRecord"/>. It is a writable <see cref="Register{T}"/> if the target is open for
+/// writing.
+/// </param>
 internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<string> Record) : IAsyncDisposable
 {
     public MigrationRecord? ReadRecord() =>
         Record.Shared is { BlockingSuspension: null, State.Items.Count: > 0 } && Record.TryRead(out var text) ? MigrationRecord.Parse(text) : null;
 
-    /// <summary>The peers that can write to a collection and do not declare the migration, which they would show by opening the record.</summary>
+    /// <summary>
+    /// Returns the peers that can write to a collection but are not configured with the migration. Such peers have not opened the progress
+    /// register.
+    /// </summary>
     /// <param name="collection">The source or the target.</param>
-    /// <param name="context">The node.</param>
+    /// <param name="context">The local node's context.</param>
     /// <param name="includesUnbonded">
-    /// Whether to include peers that list the collection but have no bond yet. They may have crashed long ago.
+    /// Whether to include peers that advertise the collection but have no bond (group connection) to this node. Such peers may have crashed
+    /// long ago.
     /// </param>
     public List<PeerId> FindWritersWithoutMigration(CollectionInstance collection, GroupsContext context, bool includesUnbonded)
     {
@@ -32,7 +41,10 @@ internal sealed record MigrationHandles(CollectionReader Source, RegisterReader<
         return [.. bonded.Union(listed).Except(declaring).OfType<PeerId>().Order()];
     }
 
-    /// <summary>Whether the source differs from what was copied. A source whose directories were deleted has nothing to lose.</summary>
+    /// <summary>
+    /// Whether the source has changed since it was copied. A source that is empty because its data directories were deleted is treated as
+    /// unchanged.
+    /// </summary>
     public static bool HasChanged(CollectionState source, MigrationRecord record) =>
         (source.Items.Count > 0 || source.Revision >= record.SourceRevision) && MigrationPlan.DigestOf(source) != record.Digest;
 

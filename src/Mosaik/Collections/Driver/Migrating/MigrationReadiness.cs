@@ -5,8 +5,9 @@ using Mosaik.Discovery.Protocol.Readiness;
 namespace Mosaik.Collections.Driver.Migrating;
 
 /// <summary>
-/// The readiness of a migration. It includes the source and the progress record until both have been ready once. After that they may lose
-/// their quorum, which happens during the rollout of the release that removes the migration.
+/// Reports whether a migration is ready. The check includes the source collection and the progress register only until the migration is
+/// complete and both are ready. They are ignored afterwards, because they lose their quorum during the rollout of a release that no longer
+/// declares the migration.
 /// </summary>
 internal sealed class MigrationReadiness(CollectionInstance target, MigrationHandles handles, MigrationGate gate) : IReadinessComponent
 {
@@ -22,7 +23,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
 
     public MigrationStep Step { get => _step; set => _step = value; }
 
-    /// <summary>What needs attention although the target is in use, as a clause.</summary>
+    /// <summary>A problem that needs attention but does not block the target collection, or null if there is none.</summary>
     public string? Warning { get => _warning; set => _warning = value; }
 
     public ComponentReadiness Check(ReadinessContext node)

@@ -9,20 +9,28 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Driver.Migrating;
 
-/// <summary>Gathers the facts for the <see cref="MigrationRule"/> of one open collection, and carries out its steps.</summary>
+/// <summary>
+/// Runs the migration of one collection on this node. It polls the source, the target and the progress register, lets
+/// <see cref="MigrationRule"/> choose the next step, and executes that step.
+/// </summary>
 internal sealed class Migrator : IAsyncDisposable
 {
     private const string LateWrites = "the old collection was written after it had been copied, and the new one lacks those writes; migrate to a "
         + "new name to copy it again, or set IgnoreLateWrites to keep the new collection as it is";
 
-    // The facts come from three groups and the catalog, which have no common signal.
+    // Polling is needed because the inputs come from three groups and the discovery catalog, which have no common change notification.
     private static readonly TimeSpan BusyPoll = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan IdlePoll = TimeSpan.FromSeconds(2);
 
-    /// <summary>After this time, a peer that lists the source but has made no bond counts as stopped.</summary>
+    /// <summary>
+    /// A peer that advertises the source collection is assumed to have stopped if it has not connected to the source's group within this
+    /// time.
+    /// </summary>
     private static readonly TimeSpan BondingTime = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long a peer's announcement of the record may lag behind its bond in the target.</summary>
+    /// <summary>
+    /// After a peer has joined the target's group, how long it may take to announce that it has also opened the progress register.
+    /// </summary>
     private static readonly TimeSpan AnnouncingTime = TimeSpan.FromSeconds(3);
 
     private readonly CollectionInstance _target;
@@ -164,7 +172,7 @@ internal sealed class Migrator : IAsyncDisposable
                 Gate.Open();
                 _readiness.Step = step;
                 var status = _target.Group.When.Status;
-                await _target.Group.Loop.PostAsync(() => status.Publish(status.Current)).ConfigureAwait(false); // conditions depend on the gate
+                await _target.Group.Loop.PostAsync(() => status.Publish(status.Current)).ConfigureAwait(false); // re-evaluates conditions such as When.Online()
                 break;
             case MigrationStep.Refuse:
                 Refuse(LateWrites, null);
@@ -193,7 +201,10 @@ internal sealed class Migrator : IAsyncDisposable
         }
     }
 
-    /// <summary>Converts the source without writing, so that a faulty function stops a rolling update at its first replica.</summary>
+    /// <summary>
+    /// Converts the source without writing the result, so that a faulty conversion function stops a rolling update at the first updated
+    /// replica.
+    /// </summary>
     private void DryRun(CollectionReader source)
     {
         var (state, startedAt) = (source.State, _context.Now);
@@ -201,7 +212,7 @@ internal sealed class Migrator : IAsyncDisposable
             return;
         _copier.Convert(source);
         _lastConversion = (state, HasFailed: false);
-        _nextDryRun = _context.Now + IdlePoll + (10 * (_context.Now - startedAt)); // the old release keeps writing; spend a tenth of a core at most
+        _nextDryRun = _context.Now + IdlePoll + (10 * (_context.Now - startedAt)); // the source keeps changing; limit dry runs to 10% of a core
     }
 
     private async Task<bool?> CompareAsync(CollectionReader source, MigrationRecord record)

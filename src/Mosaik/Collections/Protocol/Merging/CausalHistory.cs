@@ -5,7 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>Summarizes the entries that a state includes: those of its own log, and those merged from other logs. It accompanies snapshots.</summary>
+/// <summary>
+/// Summarizes which log entries a collection's state reflects: the entries of its own log, and the entries that were merged from other logs
+/// after network partitions. It is sent and stored with each snapshot.
+/// </summary>
 internal sealed class CausalHistory(TermHistory terms)
 {
     private const int MaxLength = TermHistory.MaxLength + (2 * VersionVector.MaxLength) + 10;
@@ -13,19 +16,19 @@ internal sealed class CausalHistory(TermHistory terms)
     /// <summary>The last entry of each term of the log.</summary>
     public TermHistory Terms => terms;
 
-    /// <summary>The entries of other logs whose merge is done.</summary>
+    /// <summary>The entries of other logs that have been merged completely.</summary>
     public VersionVector Merged { get; private set; } = new();
 
-    /// <summary>The entries of other logs whose merge has started.</summary>
+    /// <summary>The entries of other logs that a member has started to merge.</summary>
     public VersionVector Claimed { get; private set; } = new();
 
-    /// <summary>The index of the last merge marker in the log, or 0.</summary>
+    /// <summary>The index of the last <see cref="MergeMarker"/> in the log, or 0 if there is none.</summary>
     public ulong LastMarker { get; private set; }
 
-    /// <summary>Creates the history of a log that is unknown before <paramref name="first"/>.</summary>
+    /// <summary>Creates a history that starts at <paramref name="first"/> and has no information about earlier entries.</summary>
     public static CausalHistory Since(LogCursor first) => new(TermHistory.Since(first));
 
-    /// <summary>Reads what <see cref="Encode"/> wrote; null if it is malformed.</summary>
+    /// <summary>Decodes the output of <see cref="Encode"/>. Returns null if the input is malformed.</summary>
     public static CausalHistory? Read(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);
@@ -44,19 +47,20 @@ internal sealed class CausalHistory(TermHistory terms)
             Claimed = VersionVector.Union(Claimed, marker.Entries);
     }
 
-    /// <summary>A copy that is advanced to an entry.</summary>
+    /// <summary>Returns a copy of this history, extended to the entry <paramref name="last"/>.</summary>
     public CausalHistory At(LogCursor last) => With(terms.At(last));
 
     /// <summary>
-    /// Infers the history of another log from one of its entries. It includes the local merges if they all precede the fork point.
+    /// Infers another log's history from one entry of that log. If all local merges happened before the two logs diverged, the result
+    /// includes those merges.
     /// </summary>
     public CausalHistory Towards(LogCursor entry) =>
         terms.Towards(entry) is var other && LastMarker <= terms.LastShared(other)?.Index.Value ? With(other) : new(other);
 
-    /// <summary>The terms of the log that have entries after an index.</summary>
+    /// <summary>Returns the last entry of each term that extends past <paramref name="index"/>.</summary>
     public VersionVector After(LogIndex index, UniqueId? lineage) => new(TermEnds(lineage).Where(end => end.Index > index.Value));
 
-    /// <summary>The index of the last entry of the log that a vector contains, or 0.</summary>
+    /// <summary>Returns the index of this log's last entry that is contained in <paramref name="vector"/>, or 0 if there is none.</summary>
     public ulong LastIn(VersionVector vector, UniqueId? lineage) =>
         TermEnds(lineage).Select(end => Math.Min(end.Index, vector[end.Term])).DefaultIfEmpty().Max();
 

@@ -4,15 +4,19 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Retains past states, from which a merge replays the log to the fork point. A few lie within the retained log. A checkpoint from just before a
-/// member became unreachable is pinned, and outlives log compaction with a copy of its entries. Checkpoints share unchanged items.
+/// Retains past states of a collection for merging after a network partition. A merge replays log entries from a checkpoint to reconstruct
+/// the state at the fork point, where the two sides' logs diverged. A few checkpoints are kept within the retained log. When a member
+/// becomes unreachable, a checkpoint from shortly before is pinned. A pinned checkpoint survives log compaction, together with a copy of
+/// the entries that follow it. Checkpoints share unchanged items.
 /// </summary>
 internal sealed class Checkpoints(SnapshotSyncOptions options)
 {
     private const int PerLog = 4;
     private const int MaxBeforeLog = 3;
 
-    /// <summary>Longer than the failure detector needs, so the fork point lies within this time before a bond is lost.</summary>
+    /// <summary>
+    /// An upper bound on the time to detect a failure. When a connection is reported lost, the partition started at most this long ago.
+    /// </summary>
     private static readonly TimeSpan DetectionTime = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan MaxPartitionDuration = TimeSpan.FromDays(7);
     private static readonly TimeSpan GracePeriod = TimeSpan.FromMinutes(1);
@@ -35,7 +39,10 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         Expire(now);
     }
 
-    /// <summary>Releases the checkpoints before the log whose pins have expired. Above the limit, those that expire first are released too.</summary>
+    /// <summary>
+    /// Releases the checkpoints that precede the retained log and are no longer pinned. If too many pinned checkpoints remain, releases
+    /// those whose pins expire first.
+    /// </summary>
     public void Expire(TimeSpan now)
     {
         for (var i = 0; i < _all.Count && _all[i].SavedEntries is not null; i++)
@@ -48,7 +55,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
             _all.Remove(_all.Take(MaxBeforeLog + 1).MinBy(static c => c.PinnedUntil)!); // the list is not empty
     }
 
-    /// <summary>Adds the snapshot that the replica has restored from its disk.</summary>
+    /// <summary>Adds a checkpoint for the snapshot that was restored from disk.</summary>
     public void OnRestored(CollectionState state) => _all.Add(new Checkpoint(state, TimeSpan.MinValue));
 
     /// <summary>Pins a checkpoint for a member that may now be on another side of a partition.</summary>
@@ -58,26 +65,30 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         var before = _all.FindLast(c => c.SavedEntries is null && c.TakenAt <= now - DetectionTime) ?? _all.Find(static c => c.SavedEntries is null);
         before?.Pin(peer, now + MaxPartitionDuration);
 
-        // A snapshot has recently replaced the log, and the member may have forked from the old log.
+        // If a snapshot has recently replaced the log, the member may have diverged before that. Also pin a checkpoint of the old log.
         if (_all.FindLast(static c => c.SavedEntries is not null) is { } earlier && !(before?.TakenAt <= now - GracePeriod))
             earlier.Pin(peer, now + MaxPartitionDuration);
     }
 
-    /// <summary>Releases the pins of a member after a grace period, in which the merge takes place.</summary>
+    /// <summary>Lets a reconnected member's pins expire after a grace period, which leaves time for the merge.</summary>
     public void OnReconnected(PeerId peer, TimeSpan now) => Repin(peer, now + GracePeriod);
 
-    /// <summary>Keeps the checkpoints that remain valid when a snapshot replaces the log. None does if the fork point is unknown.</summary>
+    /// <summary>
+    /// Called when a snapshot replaces the log. Keeps only the pinned checkpoints up to the fork point. If the fork point is unknown, all
+    /// checkpoints are dropped.
+    /// </summary>
     public void Rewind(LogSuffix? remote, ILogStore log, TimeSpan now)
     {
         var (shared, following) = remote ?? new LogSuffix(0, []);
         _all.RemoveAll(c => remote is null || c.Index > shared);
 
-        // More sides of the partition may reconnect later, with members that this node does not know.
+        // The partition may have further sides that reconnect later. Their members are unknown, so pin under the default peer id.
         _all.LastOrDefault()?.Pin(default, now + GracePeriod);
         List<Checkpoint> kept = [];
         foreach (var checkpoint in _all.Where(c => c.PinnedUntil > now))
         {
-            // A checkpoint that can be replayed from the previous one passes its pins to that one.
+            // A checkpoint is redundant if it can be rebuilt from the previous checkpoint's saved entries. Move its pins to the previous
+            // checkpoint.
             if (kept is [.., { SavedEntries: { } saved } earlier] && earlier.Index + (ulong)saved.Count >= shared)
             {
                 foreach (var (peer, until) in checkpoint.Pins.Where(k => !(earlier.Pins.TryGetValue(k.Key, out var own) && own > k.Value)))
@@ -95,8 +106,8 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     }
 
     /// <summary>
-    /// Pins the checkpoint that this node received on joining, because the node does not know which members are unreachable or when they
-    /// return.
+    /// Stores the checkpoint that this node received when it joined. The checkpoint is pinned for the maximum time, because a new node does
+    /// not know which members are unreachable or when they return.
     /// </summary>
     public void Inherit(CollectionState state, LogSuffix following, PeerId self, TimeSpan now)
     {
@@ -108,18 +119,24 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     public IEnumerable<CollectionState> PinnedForOthers(PeerId peer, TimeSpan now) =>
         _all.Where(c => c.Pins.Any(pin => pin.Key != peer && pin.Value > now)).Select(static c => c.State);
 
-    /// <summary>The entries in a range; null if they are not all retained, or are too large to send.</summary>
+    /// <summary>Returns the entries in an index range, or null if some are no longer retained or they are too large to send.</summary>
     public LogSuffix? Suffix(ulong after, ulong last, ILogStore log) =>
         Entries(after, last, log, LogSuffix.MaxBytes) is [_, ..] entries && after + (ulong)entries.Count == last ? new(after, entries) : null;
 
-    /// <summary>The retained segments from an index on, possibly with gaps between them. The last one is the current state.</summary>
+    /// <summary>
+    /// Returns the checkpoints and entries that cover the log from an index on. There may be gaps between the ranges. The last range holds
+    /// only the current state.
+    /// </summary>
     public List<RetainedRange> From(ulong index, ILogStore log, CollectionState state)
     {
         var ranges = _all.Select((c, i) => (c.State, Next: i + 1 < _all.Count ? _all[i + 1].Index : state.Revision)).Where(c => c.Next > index);
         return [.. ranges.Select(c => new RetainedRange(c.State, Entries(c.State.Revision, c.Next, log))).Where(r => r.End >= index), new(state, [])];
     }
 
-    /// <summary>The entries in a range, from the log or from pinned checkpoints. The list stops at a gap or at the size limit.</summary>
+    /// <summary>
+    /// Returns the entries in an index range, from the log or from pinned checkpoints. The list stops at the first missing entry or at the
+    /// size limit.
+    /// </summary>
     private List<LogEntry> Entries(ulong after, ulong last, ILogStore log, long maxBytes = long.MaxValue)
     {
         var entries = new List<LogEntry>();
@@ -160,7 +177,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
 
         public TimeSpan PinnedUntil { get; private set; } = TimeSpan.MinValue;
 
-        /// <summary>The entries after the checkpoint; null while the log still has them.</summary>
+        /// <summary>A copy of the entries that follow the checkpoint, or null while the log still contains them.</summary>
         public IReadOnlyList<LogEntry>? SavedEntries { get; set; }
 
         public void Pin(PeerId peer, TimeSpan until)

@@ -7,8 +7,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// Estimates the fork point when term histories do not determine it: Rust members send none, and two Rust leaders can share a term. The
-/// estimate is the last local entry that can have been replicated to the other side.
+/// Estimates the fork point: the last entry that two logs shared before a network partition. Comparing the logs' term histories normally
+/// gives the exact point, but Rust members send no term history, and two Rust leaders can use the same term. The estimate is the last local
+/// entry that could have been replicated to the other side.
 /// </summary>
 internal sealed class ForkEstimator
 {
@@ -18,28 +19,35 @@ internal sealed class ForkEstimator
 
     private readonly LogTimeline _timeline = new();
 
-    // Terms that a .NET member has led. Such a term has no second leader.
+    // The terms that had a .NET leader. Each such term is unique: no other leader has used it.
     private readonly List<Term> _uniqueTerms = [];
 
-    // Bonded members that have requested the local log, or were bonded when it was empty.
+    // The connected members that replicate the local log: they have requested a catch-up from this node, or connected while the log was
+    // empty.
     private readonly HashSet<PeerId> _served = [];
 
-    // The last entry that unreachable members have. The local log grows for seconds before their loss is detected.
+    // The last entry that was replicated to members that are now unreachable. It can be well before the end of the local log, because
+    // detecting a lost member takes seconds.
     private LogCursor _replicatedToLost;
 
-    // The first bond loss of the latest partition, and the commit index before the losses shrank the quorum.
+    // When the first connection was lost in the latest partition, and the commit index at that time, before the quorum shrank.
     private (TimeSpan At, LogIndex Committed) _firstLoss;
 
-    // The end of the log when this node lost its last bond; null if it has served a member since.
+    // The end of the log when this node lost its last connection. Reset to null once this node has sent its state to another member.
     private LogCursor? _isolatedAt;
     private (Term Previous, Term Last) _termsWithLeader;
     private bool _hasStarted;
     private bool _hasCommitted;
 
-    /// <summary>Whether a bond is so new that its peer may still turn out to have another log.</summary>
+    /// <summary>
+    /// Whether a bond (a connection between two members) is so recent that the peer's log may still turn out to have diverged.
+    /// </summary>
     public static bool IsNew(BondView bond, TimeSpan now) => now < bond.EstablishedAt + NewBondTime;
 
-    /// <summary>Reconstructs a causal history from the end of a Rust leader's log. All later entries have that leader's term.</summary>
+    /// <summary>
+    /// Reconstructs the causal history of a Rust leader's log from its last known entry, <paramref name="end"/>. All later entries have
+    /// that leader's term. Returns null if the leader runs .NET or the entry does not fit the snapshot.
+    /// </summary>
     public static CausalHistory? HistoryOfRustLeader(ISyncHost host, CausalHistory local, LogCursor? end, LogCursor anchor) =>
         !HasDotNetLeader(host) && end is { } last && (last == anchor || (last.Index < anchor.Index && last.Term <= anchor.Term))
             ? local.Towards(last)
@@ -47,17 +55,17 @@ internal sealed class ForkEstimator
 
     public bool IsUnique(Term term) => _uniqueTerms.LastIndexOf(term) >= 0;
 
-    /// <summary>Whether term and index identify all local entries from an index on.</summary>
+    /// <summary>Whether all local entries from an index on are uniquely identified by their term and index.</summary>
     public bool AreUnique(ISyncHost host, CausalHistory local, LogIndex from) =>
         !host.IsMixed || local.Terms.All.All(end => end.Index < from || end.Term.IsZero || IsUnique(end.Term));
 
     /// <summary>
-    /// Estimates the fork point from the result of the term histories (<paramref name="found"/>), the leader's upper
-    /// <paramref name="bound"/>, and the local bounds.
+    /// Estimates the fork point as the earliest of three bounds: the result of comparing the term histories (<paramref name="found"/>), the
+    /// leader's upper <paramref name="bound"/>, and the last entry that this node could have replicated.
     /// </summary>
     public (LogCursor? Fork, bool IsExact) Estimate(ISyncHost host, CausalHistory local, CausalHistory? remote, LogCursor? found, LogCursor? bound)
     {
-        // A remote history without a common term starts with a snapshot from Rust members.
+        // If the remote history has no term in common with the local history, it starts at a snapshot that came from Rust members.
         var isFromRust = found is null && host.IsMixed && (remote is not null || !HasDotNetLeader(host));
         var replicated = Earlier(_isolatedAt, isFromRust && IsOtherSide(host, bound ?? remote?.Terms.All[0]) ? _replicatedToLost : null);
         if (replicated == LogCursor.Zero || found == LogCursor.Zero)
@@ -68,7 +76,7 @@ internal sealed class ForkEstimator
 
     public void OnAdvance(ISyncHost host)
     {
-        // A previous process may have replicated the whole restored log.
+        // After a restart, assume that the whole restored log may have been replicated.
         if (!_hasStarted)
             (_isolatedAt, _replicatedToLost) = (host.Bonds.Count == 0 ? host.Log.Last : null, host.Log.Last);
         _hasStarted = true;
@@ -77,7 +85,7 @@ internal sealed class ForkEstimator
 
     public void OnCommitted(ISyncHost host)
     {
-        // A joining member does not know which members the group has lost before.
+        // A joining member does not know which members were lost before it joined, so it assumes that they have the whole log.
         if (!_hasCommitted && !host.IsLeader)
             _replicatedToLost = host.Log.Last;
         _hasCommitted = true;
@@ -87,8 +95,8 @@ internal sealed class ForkEstimator
     }
 
     /// <summary>
-    /// Records the terms of .NET leaders that this node did not follow. Only such leaders preserve command tags, and only their terms are
-    /// claimed.
+    /// Learns from a snapshot offer which other terms had a .NET leader. A term had a .NET leader if it contains a command with a merge
+    /// tag, because Rust leaders strip those tags. The same is true if a merge has claimed entries of the term.
     /// </summary>
     public void OnFetched(SnapshotOffer offer, CausalHistory local, CollectionCore core)
     {
@@ -98,7 +106,9 @@ internal sealed class ForkEstimator
             AddUnique(term);
     }
 
-    /// <summary>Records a new bond. If its peer already has the whole log, it receives further entries without requesting them.</summary>
+    /// <summary>
+    /// Records a new connection. A peer whose log is already up to date receives further entries without requesting a catch-up.
+    /// </summary>
     public void OnBondUp(ISyncHost host, BondView bond)
     {
         if (host.Log.Last.Index.IsZero)
@@ -119,7 +129,7 @@ internal sealed class ForkEstimator
         if (heardAt >= _firstLoss.At)
             _firstLoss = (host.Now, host.Committed.Index);
 
-        // If less than a quorum has acknowledged an entry, the other side may elect a leader without it.
+        // Count only committed entries. An entry without a quorum may be missing from the log of the other side's new leader.
         var acknowledged = new LogIndex(Math.Min(host.MatchIndexOf(bond).Value, _firstLoss.Committed.Value));
         if (acknowledged > last.Index)
             last = new LogCursor(host.Log.TermAt(acknowledged) ?? last.Term, acknowledged);
@@ -135,7 +145,8 @@ internal sealed class ForkEstimator
     }
 
     /// <summary>
-    /// Records that a snapshot replaces the log. For a snapshot from another side of a partition, the members that it lost are unknown.
+    /// Records that a snapshot has replaced the log. If the snapshot comes from another side of a partition, this node does not know which
+    /// members that side has lost, so it assumes that they have the whole snapshot.
     /// </summary>
     public void OnReplaced(LogCursor anchor, bool isSameHistory)
     {
@@ -152,14 +163,17 @@ internal sealed class ForkEstimator
     private static bool HasDotNetLeader(ISyncHost host) =>
         host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { IsExtended: true });
 
-    /// <summary>Whether the remote log, of which at most one entry is known, probably comes from another side of a partition.</summary>
+    /// <summary>
+    /// Whether the remote log probably comes from another side of a partition. <paramref name="entry"/> is the only known entry of that
+    /// log, if any.
+    /// </summary>
     private bool IsOtherSide(ISyncHost host, LogCursor? entry)
     {
-        // The remote log continues the local one, unless the two were bootstrapped separately.
+        // The remote log extends the local log within the same term. This does not apply if the two logs were bootstrapped separately.
         if (entry?.Term == host.Committed.Term && entry?.Index >= host.Committed.Index && !_replicatedToLost.Index.IsZero)
             return false;
 
-        // The entry has a term whose leader this node never knew. The current leader may have it from a side that this node has not met yet.
+        // If this node never saw a leader in the entry's term, the entry may come from a side that this node has not yet reconnected to.
         var lastKnown = _termsWithLeader.Last == host.Term ? _termsWithLeader.Previous : _termsWithLeader.Last;
         var isOtherSide = entry is { Term: var term } && term < host.Term && term > host.Log.Last.Term && term > lastKnown;
         foreach (var bond in host.Bonds)

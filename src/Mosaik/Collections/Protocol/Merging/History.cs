@@ -9,13 +9,17 @@ using Mosaik.Waiting;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// With <c>Safety.Available</c>, tracks a collection's causal history and checkpoints as commands are applied, and rejects writes that a merge
-/// could reorder. When the winning (remote) log replaces the local log after a partition, it finds the fork point and creates the
-/// <see cref="Merge"/> that proposes the rolled-back changes again (docs/protocol/collections.md#merging).
+/// Keeps the information that a collection needs to merge changes after a network partition under <c>Safety.Available</c>. When a partition
+/// heals, one side's log wins and replaces the other side's log. If the local log loses, this class finds the fork point (the last entry
+/// that both logs share), and creates a <see cref="Merge"/> that proposes the rolled-back changes again. It also holds back new writes that
+/// could overtake those changes (docs/protocol/collections.md#merging).
 /// </summary>
 internal sealed class History(Func<CollectionCore> createCore, PeerId self, SnapshotSyncOptions options, Action<Merge> startMerge)
 {
-    /// <summary>Limits the superseded values that outlive a <see cref="ValueMerge"/> to about 3 MiB.</summary>
+    /// <summary>
+    /// The maximum number of overwritten values that are remembered after a <see cref="ValueMerge"/> has finished. Their hashes use about 3
+    /// MiB.
+    /// </summary>
     private const int MaxSupersededValues = 65_536;
 
     private CollectionState _state = CollectionState.Empty;
@@ -23,7 +27,8 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
     private Merge? _merge;
     private Term _submittedIn;
 
-    // A member that left the rolled-back log earlier may still have these values, and its log may win a later merge.
+    // The overwritten values that the last ValueMerge found. A member that diverged from the rolled-back log earlier may still hold them.
+    // If that member's log wins a later merge, they must be recognized as outdated.
     private (HashSet<UInt128> Superseded, LogIndex Anchor) _lastValueMerge = ([], default);
 
     public CausalHistory CausalHistory { get; private set; } = CausalHistory.Since(LogCursor.Zero);
@@ -89,10 +94,14 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
         (_merge as KeyedMerge)?.OnLeaderLost();
     }
 
-    /// <summary>Proposes the pending changes that a command of this node depends on. Returns false if the command must wait.</summary>
+    /// <summary>
+    /// Prepares for a local command by first proposing the pending merge changes for the keys that it affects. Returns false if the command
+    /// must wait.
+    /// </summary>
     public bool TryPrepare(ISyncHost host, ReadOnlyMemory<byte> command)
     {
-        // Until this node has caught up, the leader's log may lack its earlier writes, which a merge would then apply after this one.
+        // Wait until this node has caught up. The leader's log may lack this node's earlier writes, and a merge would then apply them after
+        // the new command.
         if (!host.Online && !host.Committed.Index.IsZero)
             return false;
         if (ActiveMerge is not KeyedMerge merge)
@@ -115,7 +124,10 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
         : remote is null ? null
         : CausalHistory.Terms.LastShared(remote.Terms);
 
-    /// <summary>The suffix for an offer. A joining member has no fork point, and receives the oldest checkpoint that a merge may still need.</summary>
+    /// <summary>
+    /// Returns the log entries to send with a snapshot offer: those after the requester's fork point. A joining member has no fork point,
+    /// so it receives the entries since the oldest checkpoint that a future merge may need.
+    /// </summary>
     public LogSuffix? SuffixFor(ISyncHost host, PeerId requester, LogIndex? fork, LogIndex anchor, Tree<StoredItem> items) =>
         fork is { } index ? Checkpoints.Suffix(index.Value, anchor.Value, host.Log)
         : !host.IsLeader || host.IsMixed ? null
@@ -123,7 +135,10 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
             .Select(state => Checkpoints.Suffix(state.Revision, anchor.Value, host.Log)?.WithUndo(createCore(), items, state.Items))
             .FirstOrDefault(static suffix => suffix is not null);
 
-    /// <summary>Plans the installation of a fetched snapshot. <paramref name="bound"/> is the leader's upper bound of the fork point.</summary>
+    /// <summary>
+    /// Plans the installation of a fetched snapshot, including any merge. <paramref name="bound"/> is the leader's upper bound on the fork
+    /// point.
+    /// </summary>
     public Installation Prepare(ISyncHost host, Tree<StoredItem> items, SnapshotOffer offer, UniqueId? lineage, LogCursor? bound)
     {
         if (host.IsMixed)

@@ -3,7 +3,9 @@ using Mosaik.Groups;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>Receives everything that a replica applies, for the simulation's reference model.</summary>
+/// <summary>
+/// Observes the commands and snapshots that a replica applies, so that the simulation can check them against its reference model.
+/// </summary>
 internal interface IHistoryObserver
 {
     void OnApplied(LogCursor entry, byte[] command, MergeMarker? marker, CollectionCore core);

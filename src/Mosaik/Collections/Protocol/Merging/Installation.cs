@@ -4,12 +4,13 @@ using Mosaik.Groups;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// A fetched snapshot that is compared with the local state before it is installed. The comparison runs in slices, so that it does not block
-/// the group's loop. The local state does not change meanwhile, because a member commits nothing while it catches up.
+/// The pending installation of a fetched snapshot. The snapshot is first compared with the local state, to find local changes that must be
+/// merged. The comparison runs in short slices, so that it does not block the group's event loop. The local state does not change between
+/// slices, because a member commits nothing while it catches up.
 /// </summary>
 internal sealed class Installation(Tree<StoredItem> items, IEnumerable<int> steps)
 {
-    /// <summary>A slice takes a few milliseconds.</summary>
+    /// <summary>The units of work per slice, chosen so that a slice takes a few milliseconds.</summary>
     private const int StepsPerSlice = 8192;
 
     private readonly IEnumerator<int> _steps = steps.GetEnumerator();
@@ -18,10 +19,12 @@ internal sealed class Installation(Tree<StoredItem> items, IEnumerable<int> step
 
     public CausalHistory? CausalHistory { get; init; }
 
-    /// <summary>An upper bound of the fork point; null if none is known.</summary>
+    /// <summary>An upper bound on the fork point (the last entry that the local and remote logs share), or null if no bound is known.</summary>
     public LogCursor? Shared { get; init; }
 
-    /// <summary>The fork point with the known remote entries after it; null if it is an estimate that the leader has not confirmed.</summary>
+    /// <summary>
+    /// The fork point and the known remote entries after it. Null if the fork point is only an estimate that the leader has not confirmed.
+    /// </summary>
     public LogSuffix? ConfirmedSuffix { get; init; }
 
     /// <summary>The merge of the rolled-back changes; null if there are none.</summary>

@@ -3,15 +3,19 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>Tracks the version of each key that a log has changed since the fork point (docs/protocol/collections.md#versions).</summary>
+/// <summary>
+/// Tracks a version for each key that one log has changed since it diverged from the other log in a network partition. A version lists the
+/// last write to the key in each term (docs/protocol/collections.md#versions).
+/// </summary>
 internal sealed class KeyVersions
 {
-    /// <summary>The most terms in the version of a key. The oldest term is dropped first.</summary>
+    /// <summary>The maximum number of terms in a key's version. The oldest term is dropped first.</summary>
     public const int MaxTerms = 16;
 
     private readonly Dictionary<ulong, KeyState> _keys = [];
 
-    // The keys of the last versions marker. The merge commands that follow it transfer these versions, and are not new writes.
+    // The versions that the latest MergeMarker announced. The merge commands after that marker copy existing writes from another log, so
+    // they keep these versions instead of counting as new writes.
     private readonly Dictionary<ulong, (EntryId[] Writes, bool IsStale)> _announced = [];
 
     /// <summary>The keys in the order in which they were added.</summary>
@@ -21,7 +25,10 @@ internal sealed class KeyVersions
 
     public KeyState? Find(ulong key) => _keys.GetValueOrDefault(key);
 
-    /// <summary>The version that an entry transfers, and whether the log had superseded it; null if the entry is a new write.</summary>
+    /// <summary>
+    /// Returns the version that was announced for a merge command's key, and whether this log already had a newer write. Returns null if
+    /// the entry is a new write.
+    /// </summary>
     public (EntryId[] Writes, bool IsStale)? AnnouncedFor(AppliedEntry entry, ulong key) =>
         entry.IsTagged && _announced.TryGetValue(key, out var version) ? version : null;
 
@@ -47,31 +54,45 @@ internal sealed class KeyVersions
     }
 }
 
-/// <summary>The dotted version vector of one key in one log: the write that produced its value, and all writes that the log has seen.</summary>
+/// <summary>
+/// The dotted version vector of one key in one log: the write that produced the current value, and all writes to the key that the log has
+/// seen.
+/// </summary>
 internal sealed class KeyState
 {
-    /// <summary>An item with the key; null if only markers have named it.</summary>
+    /// <summary>Any item that has this key, or null if only the key's hash is known, from a marker.</summary>
     public StoredItem? Key { get; set; }
 
-    /// <summary>The write that produced the value. The default stands for a write before the fork point, which both logs have seen.</summary>
+    /// <summary>The write that produced the current value. It is <c>default</c> if that write happened before the logs diverged.</summary>
     public EntryId Origin { get; private set; }
 
     /// <summary>The last write of each term, in the order in which the log has seen them.</summary>
     public EntryId[] Seen { get; private set; } = [];
 
-    /// <summary>Whether the application wrote the value into this log, rather than a merge.</summary>
+    /// <summary>True if the application wrote the value directly to this log; false if a merge copied it from another log.</summary>
     public bool IsFromApplication { get; set; }
 
-    /// <summary>The change by which a delayed merge command has undone the value, until that is repaired.</summary>
+    /// <summary>
+    /// The change made by a delayed merge command that overwrote a newer value. It is null if there was no such command, or once the value
+    /// is repaired.
+    /// </summary>
     public TreeChange<StoredItem>? StaleChange { get; set; }
 
-    /// <summary>The value that <see cref="Origin"/> produced, given the value in the state.</summary>
+    /// <summary>
+    /// Returns the value that <see cref="Origin"/> wrote. This is <paramref name="stored"/>, unless a delayed merge command has overwritten
+    /// it.
+    /// </summary>
     public StoredItem? ValueOr(StoredItem? stored) => StaleChange is { } change ? change.Before : stored;
 
-    /// <summary>The writes from the term of a given write on, or all writes if that term is not listed.</summary>
+    /// <summary>
+    /// Returns the part of <see cref="Seen"/> that starts at the given write's term, or the whole list if that term is not listed.
+    /// </summary>
     public IEnumerable<EntryId> SeenSince(EntryId write) => Seen.Skip(Array.FindIndex(Seen, seen => seen.Term == write.Term));
 
-    /// <summary>Whether an announced version has a new write, and its sender has seen and replaced the current value.</summary>
+    /// <summary>
+    /// Whether an announced version supersedes this version: it contains a write that is new to this log, and its sender has seen and
+    /// overwritten the current value.
+    /// </summary>
     public bool IsOlderThan(EntryId[] writes) => !writes.All(write => write.IsIn(Seen)) && writes[^1] != Origin
         && (new EntryId(Origin.Term, Origin.Index + 1).IsIn(writes) || SeenSince(Origin).All(write => write.IsIn(writes)));
 
@@ -85,7 +106,10 @@ internal sealed class KeyState
 
     public void SetOrigin(EntryId origin) => (Origin, Seen) = (origin, EndingWith(origin));
 
-    /// <summary>The seen writes and a further one, whose term comes last. A marker identifies the origin by that position.</summary>
+    /// <summary>
+    /// Returns <see cref="Seen"/> with <paramref name="write"/> added and its term moved to the end. In a marker, the last position
+    /// identifies the write that produced the value.
+    /// </summary>
     public EntryId[] EndingWith(EntryId write) => write == default ? Seen
         : Seen is [] ? [write]
         : [.. Seen.Where(seen => seen.Term != write.Term).TakeLast(KeyVersions.MaxTerms - 1), write.IsIn(Seen) ? SeenSince(write).First() : write];

@@ -5,44 +5,54 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// The three-way merge of a collection with keys, in which a single value counts as one key. A subclass determines whether one value of a key
-/// supersedes the other. This class resolves the remaining conflicts, and proposes the result.
+/// A three-way merge of a keyed collection after a network partition: it merges the changes of the rolled-back local log into the winning
+/// remote log. A single-value collection is treated as having one key. Subclasses determine whether a key's local or remote value is newer.
+/// This class resolves the remaining conflicts, and proposes the result as commands.
 /// </summary>
 /// <remarks>
-/// The core holds the <i>preview</i>: the committed state with the pending changes applied. Local readers see the preview, so their writes
-/// never disappear during a merge. A key is represented by any item that has it.
+/// <c>Core</c> holds the <i>preview</i>: the committed state plus the pending changes, which the merge has yet to commit. Local readers see
+/// the preview, so their writes never disappear during a merge. A key is passed as any item that has that key. Iterators of <c>int</c>
+/// yield the cost of each step, so that the work can run in slices.
 /// </remarks>
 internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope scope, Replay replay) : Merge(core, self, scope, replay)
 {
     private readonly Queue<StoredItem> _pending = new();
     private readonly List<StoredItem> _inFlight = [];
 
-    // Keys whose changes were proposed as prerequisites of an application's command.
+    // Keys whose pending changes were proposed early, because an application command depends on them.
     private readonly HashSet<ulong> _sentAhead = [];
 
-    // Keys for which an application's command may find another value than its caller saw in the preview.
+    // Keys whose pending changes may not be committed before an application command that depends on them. Such a command may see a
+    // different value than its caller saw in the preview.
     private readonly HashSet<ulong> _unguarded = [];
 
     // Values that the application has overwritten during the merge.
     private readonly HashSet<UInt128> _overwritten = [];
 
-    // The first command of the last batch, until that batch is submitted.
+    // The marker that starts the most recent batch, while that batch is waiting to be submitted.
     private byte[]? _queuedMarker;
 
     public override bool HasWork => _pending.Count + _inFlight.Count > 0;
 
-    /// <summary>Hashes of the values that the local log wrote and overwrote. A member that left that log earlier may propose them.</summary>
+    /// <summary>
+    /// Hashes of the values that the local log wrote and later overwrote. A member that diverged from the local log earlier may still try
+    /// to merge these outdated values.
+    /// </summary>
     public HashSet<UInt128> Superseded { get; } = [];
 
     public CollectionState Preview(ulong revision) => Core.Freeze(revision);
 
-    /// <summary>The commands that must precede an application's command, so that it has the effect that it would have on the preview.</summary>
+    /// <summary>
+    /// Returns the merge commands that must be committed before an application command, so that the command has the same effect on the
+    /// committed state as on the preview.
+    /// </summary>
     public List<byte[]> Prerequisites(byte[] command, CollectionState state)
     {
         if (MergeMarker.IsTagged(Core, command))
             return [];
 
-        // Removing a pending key changes only the preview, and writing to a pending Once changes only the state.
+        // Simulate the command on both states, because it may change only one of them. Removing a key whose insertion is pending changes
+        // only the preview. Writing to a Once whose value is pending changes only the committed state.
         var batch = new Batch();
         foreach (var key in Simulate(command, Preview(0)).Concat(Simulate(command, state)).Select(static change => change.Either))
         {
@@ -56,8 +66,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
     }
 
     /// <summary>
-    /// Whether a command starts a batch that an application's write to one of its keys has overtaken in the call queue. Such a batch would
-    /// undo that write, so it must be rebuilt.
+    /// Whether <paramref name="command"/> starts a merge batch that has become outdated while it was queued, because the application has
+    /// since written one of the batch's keys. The batch would undo that write, so it must be rebuilt.
     /// </summary>
     public bool IsOvertaken(ReadOnlySpan<byte> command)
     {
@@ -67,7 +77,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         return _inFlight.Exists(key => _sentAhead.Contains(IdOf(key)));
     }
 
-    /// <summary>Forgets which prerequisites were sent, because they may have been lost.</summary>
+    /// <summary>Allows the prerequisites to be sent again, because commands sent to the previous leader may have been lost.</summary>
     public void OnLeaderLost() => _sentAhead.Clear();
 
     public override void OnProposalEnded(bool isCommitted)
@@ -80,13 +90,16 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
 
     protected ulong IdOf(StoredItem key) => Core.IsKeyed ? XxHash3.HashToUInt64(key.KeyBytes) : 0;
 
-    /// <summary>Identifies a key together with its value or its absence.</summary>
+    /// <summary>Hashes a key together with its value. A null item means that the key is absent.</summary>
     protected UInt128 HashOf(StoredItem key, StoredItem? item) =>
         item is null ? XxHash128.HashToUInt128(Core.IsKeyed ? key.KeyBytes : default, seed: 1) : XxHash128.HashToUInt128(item.Bytes);
 
     protected bool IsPending(StoredItem key) => !StoredItem.AreSame(Core.Find(key), Core.Find(Committed, key));
 
-    /// <summary>Collects the superseded values. <paramref name="onEntry"/> receives each local entry after the fork point.</summary>
+    /// <summary>
+    /// Replays the local log to fill <see cref="Superseded"/>. <paramref name="onEntry"/> receives each entry after the point where the
+    /// logs diverged.
+    /// </summary>
     protected IEnumerable<int> ReplayLocal(Merge? unfinished, Func<AppliedEntry, IEnumerable<int>> onEntry)
     {
         foreach (var value in (unfinished as KeyedMerge)?.Superseded ?? [])
@@ -110,7 +123,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         }
     }
 
-    /// <summary>Builds the preview by resolving every key that has changed locally, and some further keys.</summary>
+    /// <summary>Builds the preview by resolving every key that has changed locally, and every key in <paramref name="furtherKeys"/>.</summary>
     protected IEnumerable<int> ResolveAll(CollectionState state, Merge? unfinished, IEnumerable<StoredItem> furtherKeys)
     {
         var local = ((unfinished as KeyedMerge)?.Preview(0) ?? state).Items;
@@ -138,12 +151,15 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
     /// <summary>Returns the merged value of a key, and adds the outcome to the report.</summary>
     protected abstract StoredItem? Resolve(StoredItem key, StoredItem? local, StoredItem? remote);
 
-    /// <summary>The rule for concurrent values: a local change wins over an unchanged key, a removal, or a value that it has overwritten.</summary>
+    /// <summary>
+    /// Whether the local value wins over a concurrent remote value. A local change wins if the remote side left the key unchanged, removed
+    /// the key, or holds a value that the local log has overwritten.
+    /// </summary>
     protected bool WinsThreeWay(StoredItem key, StoredItem? local, StoredItem? remote) =>
         Core.Find(Replay.Base, key) is var old && !StoredItem.AreSame(local, old)
         && (StoredItem.AreSame(remote, old) || remote is null || Superseded.Contains(HashOf(key, remote)));
 
-    /// <summary>Reports a local change as merged or as a lost conflict. Returns whether it is a conflict.</summary>
+    /// <summary>Adds a local change to the report, either as merged or as discarded in a conflict. Returns true for a conflict.</summary>
     protected bool ReportOutcome(StoredItem key, StoredItem? local, StoredItem? result, bool wasMerged)
     {
         if (StoredItem.AreSame(local, Core.Find(Replay.Base, key)) && StoredItem.AreSame(local, Core.Find(Replay.AtFork, key)))
@@ -154,7 +170,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
             return false;
         }
 
-        // A member with an earlier merge base may still propose the local value, which must not count as stale then.
+        // Another member with an earlier merge base may still propose the local value. Do not treat that proposal as stale.
         Superseded.Remove(HashOf(key, local));
         Report.Conflicts.Add(new TreeChange<StoredItem>(local, result));
         return true;
@@ -162,7 +178,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
 
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
-        // An application's command that finds its result already in the state changes nothing there, but it still overwrites the preview.
+        // An application command may write the value that the committed state already has. It then causes no committed change, but must
+        // still override the pending change in the preview.
         foreach (var change in !entry.IsTagged && _unguarded.Count > 0 ? Simulate(entry.Command, Preview(0)) : [])
         {
             if (StoredItem.AreSame(change.After, Core.Find(Committed, change.Either)) && _unguarded.Contains(IdOf(change.Either)))
@@ -180,7 +197,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
             }
             else if (mayBeFromMerge && IsStale(entry, key, change.After) && Core.CanReplace(change.After))
             {
-                // No command can compare versions, so a delayed proposal can undo a later write. The merge proposes that write again.
+                // Commands cannot check versions, so a delayed merge command has overwritten a newer write. Propose the newer write again.
                 PostponeTakeover();
                 _pending.Enqueue(key);
                 _unguarded.Add(IdOf(key));
@@ -195,7 +212,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         }
     }
 
-    /// <summary>Whether a command of a merge has written a value that the value in the preview supersedes.</summary>
+    /// <summary>Whether a merge command has written a value that is older than the value in the preview.</summary>
     protected virtual bool IsStale(AppliedEntry entry, StoredItem key, StoredItem? value) =>
         (entry.IsTagged && _overwritten.Contains(HashOf(key, value))) || (IsShared && Superseded.Contains(HashOf(key, value)));
 
@@ -226,7 +243,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         return !HasWork;
     }
 
-    /// <summary>Whether another member's finished merge has decided against the pending change of a key.</summary>
+    /// <summary>Whether another member's completed merge has already resolved a key, so that the local pending change must be dropped.</summary>
     protected virtual bool IsCovered(StoredItem key, VersionVector merged) => false;
 
     protected override List<byte[]> NextBatch()
@@ -234,7 +251,8 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         var batch = new Batch();
         for (var left = _pending.Count; left > 0 && !batch.IsFull; left--)
         {
-            // Repeating a prerequisite could undo the application's write. The key waits until this proposal, which follows both, is applied.
+            // Do not resend a change that was sent as a prerequisite, because it could undo the application write that followed it. Check
+            // the key again in the next batch, when both commands have been applied.
             var key = _pending.Dequeue();
             if (_sentAhead.Remove(IdOf(key)))
                 _pending.Enqueue(key);
@@ -255,7 +273,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         return true;
     }
 
-    /// <summary>The changes that a command would make to a state.</summary>
+    /// <summary>Returns the changes that a command would make to a state.</summary>
     private IEnumerable<TreeChange<StoredItem>> Simulate(byte[] command, CollectionState state)
     {
         var preview = Preview(0);
@@ -266,7 +284,9 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
         return Core.Changes(state.Items, after);
     }
 
-    /// <summary>The commands of one proposal, and the versions for the marker that precedes them.</summary>
+    /// <summary>
+    /// The commands of one proposal, and the key versions to announce in the <see cref="MergeMarker"/> that precedes the commands.
+    /// </summary>
     protected sealed class Batch
     {
         public List<byte[]> Commands { get; } = [];

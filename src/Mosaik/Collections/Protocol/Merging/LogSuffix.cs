@@ -6,8 +6,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// The leader's entries between a fork point and a snapshot. Unlike the snapshot, they show which keys were changed back and what was merged.
-/// The receiver also retains them, for merges with further sides.
+/// The leader's log entries from the fork point (the last entry that it shares with the receiver's log) up to a snapshot. A merge needs
+/// them because the snapshot alone does not show which changes were reverted or already merged. The receiver also retains the entries, in
+/// case further sides of the partition reconnect later.
 /// </summary>
 internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
 {
@@ -17,12 +18,18 @@ internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
     private const int Overhead = 16;
     private const int MaxCount = MaxBytes / Overhead;
 
-    /// <summary>For a joining member: the commands that turn the snapshot into the state at <see cref="Fork"/>, which is a checkpoint.</summary>
+    /// <summary>
+    /// The commands that roll the snapshot back to the state at <see cref="Fork"/>. They are sent only to a joining member, which keeps
+    /// that state as a checkpoint for future merges.
+    /// </summary>
     public byte[][]? Undo { get; init; }
 
     public static int SizeOf(LogEntry entry) => entry.Bytes.Length + Overhead;
 
-    /// <summary>Reads what <see cref="Encode"/> wrote; null if it is malformed, or does not end at the snapshot's anchor.</summary>
+    /// <summary>
+    /// Decodes the output of <see cref="Encode"/>. Returns null if the input is malformed, or does not end at the snapshot's last included
+    /// entry.
+    /// </summary>
     public static LogSuffix? Read(ReadOnlySpan<byte> bytes, LogCursor anchor)
     {
         var reader = new PostcardReader(bytes);
@@ -35,10 +42,13 @@ internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
 
     public bool IsWellFormed(CollectionCore core) => Entries.All(e => core.IsWellFormed(e.Bytes.Span)) && (Undo ?? []).All(c => core.IsWellFormed(c));
 
-    /// <summary>The entries after an index; null if the suffix starts later.</summary>
+    /// <summary>Returns the entries after an index, or null if the suffix does not reach back to that index.</summary>
     public LogSuffix? After(ulong index) => index < Fork ? null : new(index, [.. Entries.Where((_, i) => Fork + (ulong)i >= index)]);
 
-    /// <summary>Adds the undo commands; null if they are too large. The state at index 0 needs none, and no command clears a <c>Once</c>.</summary>
+    /// <summary>
+    /// Returns a copy that includes the <see cref="Undo"/> commands. The state at index 0 is empty and needs no commands. Returns null if
+    /// the commands are too large, or would have to roll back a <c>Once</c>, which cannot be cleared.
+    /// </summary>
     public LogSuffix? WithUndo(CollectionCore core, Tree<StoredItem> snapshot, Tree<StoredItem> atFork)
     {
         long remainingBytes = MaxBytes - Entries.Sum(SizeOf);

@@ -3,17 +3,22 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>Samples the end of the local log, and the leader, over time. The samples cover more time than failure detection takes.</summary>
+/// <summary>
+/// Records the last local log entry and the leader over time, to estimate which entries a member had received before it became unreachable.
+/// The samples reach back further than the time needed to detect a failure.
+/// </summary>
 internal sealed class LogTimeline
 {
     private const int MaxCount = 256;
 
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The time allowed for an entry to reach a member, and for a message of that member to arrive here.</summary>
+    /// <summary>
+    /// The assumed round-trip time: a member's message indicates that the member has the entries appended at least this long before.
+    /// </summary>
     private static readonly TimeSpan RoundTripTime = TimeSpan.FromMilliseconds(200);
 
-    // The last sample of each step.
+    // The last sample in each sampling interval.
     private readonly List<(TimeSpan At, LogCursor End, PeerId? Leader)> _ends = [];
 
     public void Record(TimeSpan now, LogCursor end, PeerId? leader)
@@ -27,7 +32,9 @@ internal sealed class LogTimeline
         _ends.Add((now, end, leader));
     }
 
-    /// <summary>Returns the last entry that a member had at the time of its last message, or null if that precedes all samples.</summary>
+    /// <summary>
+    /// Estimates the last entry that a member had when its last message arrived. Returns null if that time precedes all samples.
+    /// </summary>
     public LogCursor? LastReplicatedTo(PeerId member, TimeSpan heardAt)
     {
         var at = _ends.FindLastIndex(e => e.At <= heardAt - RoundTripTime || e.Leader == member);

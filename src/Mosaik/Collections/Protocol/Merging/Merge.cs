@@ -5,19 +5,28 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>Holds the rolled-back changes of this member, and proposes them as ordinary commands until the winning log contains them.</summary>
+/// <summary>
+/// Holds the local changes that were rolled back when the other side's log won after a network partition. It proposes those changes as
+/// ordinary commands until the winning log contains them.
+/// </summary>
 /// <remarks>
-/// Every member of the losing side has a merge. The members elect one proposer through <see cref="MergeMarker"/>s: the first claim in the log
-/// wins. The others drop their changes as they see them committed, and take over if the proposer stalls.
+/// Every member of the losing side creates a merge, but only one member proposes the changes. The members elect that proposer by appending
+/// <see cref="MergeMarker"/> entries: the first claim marker in the log wins. The other members drop their changes as they see them
+/// committed, and take over if the proposer stalls. The proposer finishes with a done marker.
 /// </remarks>
 internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope, Replay replay)
 {
-    /// <summary>The most commands or elements in one proposal, so that the application's writes can interleave with a large merge.</summary>
+    /// <summary>
+    /// The maximum number of commands or elements in one proposal. The limit lets application writes interleave with a large merge.
+    /// </summary>
     public const int MaxBatchCount = 1024;
 
     protected const int MaxBatchBytes = 256 * 1024;
 
-    /// <summary>Longer than the timeout of a forwarded proposal.</summary>
+    /// <summary>
+    /// How long the proposer may stall before another member takes over. It exceeds the timeout of a proposal that is forwarded to the
+    /// leader.
+    /// </summary>
     private static readonly TimeSpan TakeoverTimeout = TimeSpan.FromSeconds(3);
 
     private bool _isClaimed = scope.IsClaimed;
@@ -44,18 +53,23 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     /// <summary>The current state of the winning log.</summary>
     protected Tree<StoredItem> Committed { get; private set; }
 
-    /// <summary>Whether another proposer may bring the same changes as this member, or earlier changes from the same log.</summary>
+    /// <summary>Whether another member may be proposing the same changes as this member, or earlier changes from the same log.</summary>
     protected bool IsShared { get; private set; } = scope.MayOverlap;
 
     protected bool IsProposer => _proposer == self;
 
-    /// <summary>Selects the algorithm. The merge takes ownership of the core.</summary>
+    /// <summary>
+    /// Creates a merge with the algorithm that suits the collection and the logs. The merge takes ownership of <paramref name="core"/>.
+    /// </summary>
     public static Merge Create(CollectionCore core, PeerId self, MergeScope scope, Replay replay) =>
         core is VecCore ? new SequenceMerge(core, self, scope, replay)
         : scope.HasEntryIds ? new VersionedMerge(core, self, scope, replay)
         : new ValueMerge(core, self, scope, replay);
 
-    /// <summary>Determines the changes to propose, including those of an unfinished merge into the local log. Yields the cost of each step.</summary>
+    /// <summary>
+    /// Determines the changes to propose, including any that an earlier, unfinished merge has left pending. Yields the cost of each step,
+    /// so that the caller can run the work in slices.
+    /// </summary>
     public IEnumerable<int> Compare(CollectionState local, Tree<StoredItem> remote, Merge? unfinished)
     {
         Committed = remote;
@@ -63,11 +77,15 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
             yield return steps;
         Report.HasAllChanges &= replay.IsBaseExact;
 
-        // Entries without a net change still need a done marker, or a member that has only the first of them would merge those.
+        // Even entries that cancel each other out need a done marker. Otherwise, a member that has only the earlier entries would merge
+        // them.
         IsFinished = !HasWork && scope.Missing.IsEmpty;
     }
 
-    /// <summary>Handles a committed command of the winning log. A Rust leader strips the tags of commands.</summary>
+    /// <summary>
+    /// Handles a committed command of the winning log. Merge commands normally carry a tag byte, but a Rust leader strips it, so under a
+    /// Rust leader any command may come from a merge.
+    /// </summary>
     public void OnCommand(byte[] command, LogCursor cursor, Tree<StoredItem> items, bool isLedByRust)
     {
         var id = EntryId.Of(cursor.Term, cursor.Index.Value, scope.RemoteLineage);
@@ -98,7 +116,10 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
         }
     }
 
-    /// <summary>The commands to propose next, or none while another member is the proposer. The member's rank staggers takeovers.</summary>
+    /// <summary>
+    /// Returns the commands to propose next, or an empty list while another member is the proposer. <paramref name="rank"/> is this
+    /// member's position in peer id order, which staggers the members' takeover timeouts.
+    /// </summary>
     public List<byte[]> NextCommands(TimeSpan now, int rank)
     {
         if (!_isClaimed)
@@ -109,7 +130,8 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
             return now < _takeoverAt ? [] : EncodeMarker(MergeMarkerKind.Takeover, scope.Claim);
         }
 
-        // The marker is a barrier: once it is applied, so is any part of the failed proposal that reached the log.
+        // The last proposal failed, but may still commit. Use a marker as a barrier: once the marker is applied, every part of that
+        // proposal that reached the log has been applied too.
         if (_isInDoubt)
             return EncodeMarker(MergeMarkerKind.Takeover, scope.Claim);
         if (NextBatch() is { Count: > 0 } batch)
@@ -117,7 +139,7 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
         Invariant.Always(!HasWork, "a merge is done only when no change is pending");
         _hasProposedDone = true;
 
-        // A member that may have missed changes must not stop other members from merging them.
+        // If this member may have missed changes, it lists no entries as done, so that other members still merge them.
         return EncodeMarker(MergeMarkerKind.Done, Report.HasAllChanges ? scope.Missing : new());
     }
 
@@ -128,13 +150,18 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
         PostponeTakeover();
     }
 
-    /// <summary>Restarts the takeover timeout: on progress, and during an election, after which all members would otherwise take over at once.</summary>
+    /// <summary>
+    /// Restarts the takeover timeout. Called when the merge makes progress, and during an election, because all members would otherwise
+    /// take over simultaneously after the election.
+    /// </summary>
     public void PostponeTakeover() => _takeoverAt = null;
 
-    /// <summary>Discards the remaining changes, because a command exceeds the message size.</summary>
+    /// <summary>Discards the remaining changes. Called when a command exceeds the message size limit.</summary>
     public void Abandon() => (IsFinished, Report.HasAllChanges) = (true, false);
 
-    /// <summary>Finishes this merge because the winning log was replaced in turn. The next merge reports for both.</summary>
+    /// <summary>
+    /// Stops this merge because the winning log has itself been replaced. The next merge's report includes this merge's results.
+    /// </summary>
     public void SupersedeBy(Merge next)
     {
         next.Report.Include(Report);
@@ -145,7 +172,7 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
 
     protected abstract void OnCommitted(AppliedEntry entry, bool mayBeFromMerge);
 
-    /// <summary>The commands for the next pending changes, or none if all are committed.</summary>
+    /// <summary>Returns the commands for the next pending changes, or an empty list if all changes are committed.</summary>
     protected abstract List<byte[]> NextBatch();
 
     /// <summary>Drops the changes that a done marker covers. Returns false if the merge must continue regardless of that marker.</summary>

@@ -5,8 +5,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// A log entry by which a member claims or completes the merge of some entries, or announces versions (docs/protocol/collections.md#markers).
-/// It is encoded as an expired snapshot request, the only no-op that all collections have, so members that do not merge ignore it.
+/// A log entry that coordinates the merge after a network partition. With a marker, a member starts or completes a merge, or announces key
+/// versions (docs/protocol/collections.md#markers). A marker is encoded as an expired snapshot request, because that is the only no-op
+/// command that all collections have. Members that do not support merging therefore ignore it.
 /// </summary>
 internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionVector Entries)
 {
@@ -16,7 +17,7 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
 
     public IReadOnlyList<KeyVersion> Versions { get; init; } = [];
 
-    /// <summary>Decodes the command of a snapshot request as a marker; null if it is a real request.</summary>
+    /// <summary>Decodes a snapshot request command as a marker. Returns null if the command is a real snapshot request.</summary>
     public static MergeMarker? Of(SnapshotRequest request, ReadOnlySpan<byte> command)
     {
         var seconds = request.RequestedAt.ToUnixTimeSeconds();
@@ -26,7 +27,8 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
         _ = fields.Number();
         _ = fields.Request();
 
-        // A missing or malformed payload counts as empty: any bytes may follow a command, and a Rust leader strips them.
+        // Treat a missing or malformed payload as empty. The payload is stored in the command's trailing bytes, which are not validated,
+        // and which a Rust leader strips.
         var reader = new PostcardReader(command[fields.Position..]);
         var type = reader.ReadUInt64();
         var entries = type == EntriesType ? VersionVector.Read(ref reader) : null;
@@ -36,7 +38,7 @@ internal sealed record MergeMarker(MergeMarkerKind Kind, PeerId Member, VersionV
         };
     }
 
-    /// <summary>Appends the byte that distinguishes a command of a merge from the application's commands.</summary>
+    /// <summary>Appends the tag byte that distinguishes merge commands from application commands.</summary>
     public static byte[] Tag(byte[] command) => [.. command, TagByte];
 
     public static bool IsTagged(CollectionCore core, ReadOnlySpan<byte> command) =>
@@ -82,7 +84,7 @@ internal sealed record KeyVersion(ulong Key, EntryId[] Writes);
 /// <summary>The meaning of a marker. The numeric values are part of the wire format.</summary>
 internal enum MergeMarkerKind
 {
-    /// <summary>The sender becomes the proposer, unless there already is one.</summary>
+    /// <summary>The sender becomes the proposer (the member that writes the merged changes), unless another member already is.</summary>
     Claim = 0,
 
     /// <summary>The sender replaces the proposer.</summary>
@@ -91,6 +93,6 @@ internal enum MergeMarkerKind
     /// <summary>All changes of the sender are committed.</summary>
     Done = 2,
 
-    /// <summary>Announces the versions of the commands that follow, and of keys that need no command.</summary>
+    /// <summary>Announces the versions of the keys that the following commands write, and of changed keys that need no command.</summary>
     Versions = 3,
 }

@@ -2,22 +2,28 @@ using Mosaik.Collections.Persistent;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>The outcome of a merge, from which the public divergence types are built. It does not change after it is published.</summary>
+/// <summary>
+/// The outcome of merging the local changes into the winning log after a network partition. Public types such as <c>MapDivergence</c> are
+/// built from it. It does not change after it is published.
+/// </summary>
 internal sealed class MergeReport
 {
     /// <summary>The number of local changes that the winning log contains.</summary>
     public int Merged { get; set; }
 
-    /// <summary>The conflicts that the local side lost, each as a change from the local value to the one that was kept.</summary>
+    /// <summary>
+    /// The conflicts that the local side lost. In each, <c>Before</c> is the discarded local value and <c>After</c> is the value that was
+    /// kept.
+    /// </summary>
     public List<TreeChange<StoredItem>> Conflicts { get; } = [];
 
-    /// <summary>The local state of a <c>Vec</c>, if it had changes other than appends.</summary>
+    /// <summary>The local state of a <c>Vec</c> if it had changes other than appends, which cannot be merged; otherwise, null.</summary>
     public CollectionState? Rearranged { get; set; }
 
     /// <summary>False if the member could not determine or propose all local changes.</summary>
     public bool HasAllChanges { get; set; } = true;
 
-    /// <summary>False if the member lacked log entries that it needed to order the values of a key.</summary>
+    /// <summary>False if the member lacked the log entries needed to determine which of a key's values is newer.</summary>
     public bool IsOrdered { get; set; } = true;
 
     public bool IsComplete => HasAllChanges && IsOrdered;
@@ -33,7 +39,7 @@ internal sealed class MergeReport
         Conflicts.Add(new TreeChange<StoredItem>(pending, kept));
     }
 
-    /// <summary>Adds the report of an unfinished merge, whose changes this merge has compared again.</summary>
+    /// <summary>Adds the results of an earlier, unfinished merge that this merge has taken over.</summary>
     public void Include(MergeReport earlier)
     {
         Merged = Math.Max(Merged, earlier.Merged);

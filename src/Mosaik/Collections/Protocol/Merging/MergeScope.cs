@@ -4,10 +4,16 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>Classifies a merge from the two causal histories: which entries it covers, and whether other merges overlap with it.</summary>
+/// <summary>
+/// Determines which log entries must be merged after a network partition, and whether other merges cover some of the same entries. It
+/// compares the causal histories of the rolled-back local log and the winning remote log.
+/// </summary>
 internal sealed class MergeScope
 {
-    /// <summary>The remote history is null if a Rust member is involved in a way that makes entry ids ambiguous.</summary>
+    /// <summary>
+    /// Compares the two histories. <paramref name="remote"/> is null if Rust members make it impossible to identify entries by term and
+    /// index.
+    /// </summary>
     public MergeScope(CausalHistory local, UniqueId? localLineage, CausalHistory? remote, UniqueId? remoteLineage, LogIndex fork, MergeScope? unfinished)
     {
         (LocalLineage, RemoteLineage) = (localLineage, remoteLineage);
@@ -27,7 +33,7 @@ internal sealed class MergeScope
         Claim = VersionVector.Union(open.Beyond(RemoteSeen), Missing);
         IsClaimed = remote.Claimed.Beyond(remote.Merged).Overlaps(Missing);
 
-        // A merge that was in progress at the fork point continues in both logs without a further marker.
+        // A merge that was in progress when the logs diverged continues in both logs, even if no later marker shows it.
         var claimed = local.LastMarker > fork.Value ? local.Claimed : open;
         var imported = VersionVector.Union(claimed, inherited);
         Overlaps = IsClaimed || imported.Overlaps(RemoteSeen) || imported.Overlaps(remote.Claimed);
@@ -38,7 +44,7 @@ internal sealed class MergeScope
 
     public UniqueId? RemoteLineage { get; }
 
-    /// <summary>The last entry that both logs contain.</summary>
+    /// <summary>The index of the fork point: the last entry that both logs contain.</summary>
     public ulong ForkIndex { get; }
 
     /// <summary>The merge base: the fork point, or the last local entry that another member has already merged.</summary>
@@ -47,7 +53,9 @@ internal sealed class MergeScope
     /// <summary>The last applied entry of the local log.</summary>
     public ulong LastIndex { get; }
 
-    /// <summary>Whether term and index identify the rolled-back entries on all members. Otherwise, all vectors are empty.</summary>
+    /// <summary>
+    /// Whether the rolled-back entries are uniquely identified by term and index. If false, all version vectors below are empty.
+    /// </summary>
     public bool HasEntryIds { get; }
 
     /// <summary>The entries whose changes the local state includes.</summary>
@@ -56,22 +64,28 @@ internal sealed class MergeScope
     /// <summary>The entries whose changes the remote snapshot includes.</summary>
     public VersionVector RemoteSeen { get; } = new();
 
-    /// <summary>The entries that the merge adds to the remote history.</summary>
+    /// <summary>The local entries that the remote history lacks, and that this merge adds.</summary>
     public VersionVector Missing { get; } = new();
 
-    /// <summary>The missing entries, and those that an unfinished merge has brought into the local log in part.</summary>
+    /// <summary>
+    /// The entries that this merge lists in its claim marker: <see cref="Missing"/>, plus entries from other logs that were only partly
+    /// merged into the local log.
+    /// </summary>
     public VersionVector Claim { get; } = new();
 
     /// <summary>Whether another member is already merging some of the missing entries.</summary>
     public bool IsClaimed { get; }
 
-    /// <summary>Whether other merges may have brought some of the local changes since the merge base into the remote log.</summary>
+    /// <summary>Whether the histories show another merge that may already have copied some of the local changes to the remote log.</summary>
     public bool Overlaps { get; }
 
-    /// <summary>Whether such an overlap is known, or cannot be ruled out.</summary>
+    /// <summary>Whether <see cref="Overlaps"/> is true, or the histories are insufficient to rule out an overlap.</summary>
     public bool MayOverlap => Overlaps || IsMixed || Missing.IsEmpty;
 
-    /// <summary>Whether another merge has touched either log since the fork point. Otherwise, all changes are concurrent, and values suffice.</summary>
+    /// <summary>
+    /// Whether per-key versions are needed, because another merge has changed either log since the fork point. If false, all local and
+    /// remote changes are concurrent, and comparing values is enough.
+    /// </summary>
     public bool NeedsVersions { get; }
 
     /// <summary>Whether the group has Rust members.</summary>

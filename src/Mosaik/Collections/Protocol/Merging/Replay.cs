@@ -4,16 +4,25 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Merging;
 
-/// <summary>Applies both logs again on a scratch core. Only a merge needs to know what each entry changed, so the write path does not record it.</summary>
+/// <summary>
+/// Replays the local and remote logs on a scratch state machine after a network partition, to find out what each entry changed. Only merges
+/// need this information, so normal writes do not record it.
+/// </summary>
 internal sealed class Replay(CollectionCore core, MergeScope scope, List<RetainedRange> local, LogSuffix? remote)
 {
     private CollectionState? _atFork = scope.ForkIndex == 0 ? CollectionState.Empty : null;
     private CollectionState? _base = scope.BaseIndex == 0 ? CollectionState.Empty : null;
 
-    /// <summary>The state at the fork point, or the first retained state after it.</summary>
+    /// <summary>
+    /// The state at the fork point (the last entry that both logs share). If that state is no longer retained, this is the first retained
+    /// state after it.
+    /// </summary>
     public Tree<StoredItem> AtFork => _atFork?.Items ?? default;
 
-    /// <summary>The state at the merge base, or the first retained state after it. A later state merges fewer changes, but no wrong ones.</summary>
+    /// <summary>
+    /// The state at the merge base. If that state is no longer retained, this is the first retained state after it. With a later state, the
+    /// merge may miss changes, but never makes incorrect changes.
+    /// </summary>
     public Tree<StoredItem> Base => _base?.Items ?? default;
 
     public ulong BaseIndex => _base?.Revision ?? 0;
@@ -25,7 +34,10 @@ internal sealed class Replay(CollectionCore core, MergeScope scope, List<Retaine
     /// <summary>The index after which the local log is retained without a gap.</summary>
     public ulong ContiguousAfter { get; } = local.Where((segment, i) => i == 0 || local[i - 1].End != segment.State.Revision).Last().State.Revision;
 
-    /// <summary>Whether <see cref="Remote"/> starts from the right state. Otherwise, the changes that it reports are approximate.</summary>
+    /// <summary>
+    /// Whether the remote entries and the state at the fork point are both available. If false, the changes that <see cref="Remote"/>
+    /// reports are approximate.
+    /// </summary>
     public bool HasRemoteLog => remote?.Fork == scope.ForkIndex && _atFork?.Revision == scope.ForkIndex;
 
     /// <summary>Replays the local log, which determines <see cref="AtFork"/> and <see cref="Base"/>. It may start before the fork point.</summary>
@@ -68,9 +80,12 @@ internal sealed class Replay(CollectionCore core, MergeScope scope, List<Retaine
     }
 }
 
-/// <summary>A log entry with the states before and after it. An entry is tagged if a merge has proposed it, rather than the application.</summary>
+/// <summary>
+/// A log entry with the states before and after it. <c>IsTagged</c> is true if the entry comes from a merge, and false if it comes from the
+/// application.
+/// </summary>
 internal sealed record AppliedEntry(EntryId Id, byte[] Command, Tree<StoredItem> Before, Tree<StoredItem> After, bool IsTagged, MergeMarker? Marker)
 {
-    /// <summary>The cost of replaying the entry, in the steps of an <see cref="Installation"/>.</summary>
+    /// <summary>The cost of replaying the entry, in the work units that <see cref="Installation"/> uses to slice its work.</summary>
     public int Steps => 1 + (Command.Length / 64);
 }

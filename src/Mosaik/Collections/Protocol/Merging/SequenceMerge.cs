@@ -6,19 +6,21 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// The merge of a <c>Vec</c>, which appends again what the local log has appended. An append is not idempotent, so only one member at a time
-/// may consider itself the proposer.
+/// Merges a <c>Vec</c> after a network partition, by appending the elements from the rolled-back local log to the winning log. Appends are
+/// not idempotent, so only one member at a time may act as the proposer, which submits the appends.
 /// </summary>
 internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope scope, Replay replay) : Merge(core, self, scope, replay)
 {
     private readonly Queue<StoredItem> _elements = new();
 
-    // Two multisets that partition the queue by content. Among equal elements, the first ones count as committed.
+    // The number of pending and of committed elements in _elements, by content hash. Among equal elements, the earliest are treated as
+    // committed.
     private readonly Dictionary<UInt128, int> _pending = [];
     private readonly Dictionary<UInt128, int> _committed = [];
     private bool _needsBarrier;
 
-    // Whether a proposer of these elements was replaced. Its last batch may still be committed during the turn of another side.
+    // Whether a member that was proposing these elements has been replaced. Its last batch may still be committed later, even while a
+    // member from another side of the partition is the proposer.
     private bool _mayArriveLate;
 
     public override bool HasWork => _pending.Count > 0;
@@ -71,7 +73,8 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
 
     protected override List<byte[]> NextBatch()
     {
-        // An empty marker flushes the log first. That reveals the last batch of the previous proposer, or a competing takeover.
+        // After a takeover, first commit an empty marker as a barrier. Once it is applied, this member has seen the previous proposer's
+        // last batch and any competing takeover.
         if (_needsBarrier)
         {
             _needsBarrier = false;
@@ -97,7 +100,10 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
     private static int FirstDifference(Tree<StoredItem> old, Tree<StoredItem> current) =>
         TreeDifference.FirstBetween(old, current, StoredItem.AreSame) ?? current.Count;
 
-    /// <summary>The positions from the first difference on, and whether each holds an element that the old sequence lacks.</summary>
+    /// <summary>
+    /// Enumerates the positions in <paramref name="current"/> from its first difference on, and whether the element at each position is
+    /// absent from <paramref name="old"/>.
+    /// </summary>
     private static IEnumerable<(int Position, bool IsNew)> Tail(Tree<StoredItem> old, Tree<StoredItem> current)
     {
         var position = FirstDifference(old, current);
@@ -122,7 +128,8 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
     }
 
     /// <summary>
-    /// Finds an open claim in the remote log. Otherwise this member would act on its own claim, which the other members ignore.
+    /// Checks whether the remote log already has an active proposer. Without this check, this member would believe that its own claim had
+    /// won, although the other members ignore that claim.
     /// </summary>
     private IEnumerable<int> FindProposer()
     {

@@ -3,12 +3,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// The best-effort merge for logs that a Rust member has led. Two Rust leaders can share a term, so entries have no ids and only values can be
-/// compared. It guarantees that a key ends with a value that it had on some side shortly before the partition or later, not with the latest one.
+/// The best-effort merge after a network partition, for logs that had a Rust leader. Two Rust leaders can use the same term, so entries
+/// cannot be identified by term and index, and only values can be compared. Each key ends up with a value that it had on some side, during
+/// or shortly before the partition. That value is not necessarily the latest.
 /// </summary>
 internal sealed class ValueMerge(CollectionCore core, PeerId self, MergeScope scope, Replay replay) : KeyedMerge(core, self, scope, replay)
 {
-    // The last remote index at which another member's merge wrote each value.
+    // For each value that another member's merge has written, the index of the last such write in the remote log.
     private readonly Dictionary<UInt128, ulong> _mergedAt = [];
 
     protected override IEnumerable<int> FindChanges(CollectionState local, Merge? unfinished) =>
@@ -16,7 +17,8 @@ internal sealed class ValueMerge(CollectionCore core, PeerId self, MergeScope sc
 
     protected override StoredItem? Resolve(StoredItem key, StoredItem? local, StoredItem? remote)
     {
-        // The states alone do not distinguish a change that was never merged from one that the application has undone since.
+        // Check the remote log, because the final states look the same whether a change was never merged, or was merged and then undone by
+        // the application.
         var wasMerged = _mergedAt.GetValueOrDefault(HashOf(key, local)) > _mergedAt.GetValueOrDefault(HashOf(key, remote));
         var result = !wasMerged && WinsThreeWay(key, local, remote) && Core.CanReplace(remote) ? local : remote;
         ReportOutcome(key, local, result, wasMerged);

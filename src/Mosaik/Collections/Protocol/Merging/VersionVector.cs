@@ -29,10 +29,10 @@ internal sealed class VersionVector
 
     public bool IsEmpty => _ends.Count == 0;
 
-    /// <summary>The last index of a term, or 0.</summary>
+    /// <summary>The highest index that the vector contains for a term, or 0 if the term is absent.</summary>
     public ulong this[ulong term] => _ends.Find(end => end.Term == term).Index;
 
-    /// <summary>Reads what <see cref="Write"/> wrote; null if it is malformed.</summary>
+    /// <summary>Decodes the output of <see cref="Write"/>. Returns null if the input is malformed.</summary>
     public static VersionVector? Read(scoped ref PostcardReader reader) =>
         EntryId.ReadList(ref reader, MaxTerms) is var ends && reader.IsValid() ? new(ends) : null;
 
@@ -40,10 +40,13 @@ internal sealed class VersionVector
 
     public bool Has(EntryId entry) => entry.Index == 0 || entry.IsIn(CollectionsMarshal.AsSpan(_ends));
 
-    /// <summary>The terms in which this vector is ahead of another one.</summary>
+    /// <summary>Returns a vector with only the terms in which this vector is ahead of <paramref name="other"/>.</summary>
     public VersionVector Beyond(VersionVector other) => new(_ends.Where(end => !other.Has(end)));
 
-    /// <summary>Whether another vector is a subset of this one. An empty vector stands for unknown entries, and is never covered.</summary>
+    /// <summary>
+    /// Whether this vector contains all entries of <paramref name="other"/>. Returns false if <paramref name="other"/> is empty, because an
+    /// empty vector means that the entries are unknown.
+    /// </summary>
     public bool Covers(VersionVector other) => !other.IsEmpty && other._ends.TrueForAll(Has);
 
     /// <summary>Whether the vectors have a term in common.</summary>
@@ -52,13 +55,19 @@ internal sealed class VersionVector
     public void Write(ref PostcardWriter writer) => EntryId.WriteList(ref writer, _ends);
 }
 
-/// <summary>Identifies an entry among the logs of all sides, because .NET leaders never share a term.</summary>
+/// <summary>
+/// Identifies a log entry by term and index. The id is unique across all sides of a network partition, because two .NET leaders never use
+/// the same term.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct EntryId(ulong Term, ulong Index)
 {
     public const int MaxLength = 20;
 
-    /// <summary>Every bootstrap starts with term 1, so its lineage replaces that term. The term is 0 if the lineage is unknown.</summary>
+    /// <summary>
+    /// Creates an entry id. Term 1 is not unique, because every bootstrapped log starts with it. It is therefore replaced by a number
+    /// derived from the log's lineage (the id of its bootstrap), or by 0 if the lineage is unknown.
+    /// </summary>
     public static EntryId Of(Term term, ulong index, UniqueId? lineage) =>
         new(term.Value != 1 ? term.Value : lineage is { } id ? BinaryPrimitives.ReadUInt64LittleEndian(id.AsSpan()) | (1UL << 63) : 0, index);
 
@@ -75,10 +84,13 @@ internal readonly record struct EntryId(ulong Term, ulong Index)
         }
     }
 
-    /// <summary>Whether the log of another entry can contain this one. As a signed number, a lineage is less than every term.</summary>
+    /// <summary>
+    /// Whether this entry could precede <paramref name="other"/> in the same log. Terms are compared as signed numbers, so that the
+    /// replacement for term 1, whose top bit is set, sorts first.
+    /// </summary>
     public bool MayPrecede(EntryId other) => (long)Term <= (long)other.Term && Index < other.Index;
 
-    /// <summary>Whether a list has this entry, or a later one of the same term.</summary>
+    /// <summary>Whether a list contains this entry or a later entry of the same term.</summary>
     public bool IsIn(ReadOnlySpan<EntryId> entries)
     {
         foreach (var entry in entries)

@@ -3,20 +3,25 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Merging;
 
 /// <summary>
-/// The exact merge, which orders the values of a key by their <see cref="KeyVersions"/>. An overwritten value does not return, and a write is
-/// discarded only in favor of a concurrent write. Without the log entries, values count as concurrent, and the report says so.
+/// The exact merge after a network partition. It uses <see cref="KeyVersions"/> to determine whether a key's value is newer in the
+/// rolled-back local log or in the winning remote log. An overwritten value never reappears, and a write is discarded only in favor of a
+/// concurrent write. If the required log entries are no longer retained, the values are treated as concurrent, and the merge is reported as
+/// incomplete.
 /// </summary>
 internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScope scope, Replay replay) : KeyedMerge(core, self, scope, replay)
 {
-    // The versions of the local log, which become those of the preview as the keys are resolved.
+    // Initially, the key versions of the local log. Once a key is resolved, this holds its version in the preview (the committed state plus
+    // the pending changes).
     private readonly KeyVersions _versions = new();
     private readonly KeyVersions _remote = new();
 
-    // Keys with writes that the winning log has not seen. They are announced even if they need no command, such as a key that was changed back.
+    // Keys with writes that the winning log has not seen. Their versions must be announced in a marker even if no command is needed, for
+    // example if a key was changed and then reverted.
     private readonly SortedSet<ulong> _unannounced = [];
     private ulong[] _announcing = [];
 
-    // Keys that lost a conflict. Other members read an announced write as merged, so these are announced only before they are written again.
+    // Keys whose local value lost a conflict. Other members would treat an announced write as merged, so these versions are announced only
+    // just before the application writes the key again.
     private readonly HashSet<ulong> _conflicting = [];
 
     public override void OnMarker(MergeMarker marker, VersionVector merged)
@@ -27,7 +32,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
             if (state.SeenSince(state.Origin).All(write => write.IsIn(writes)))
                 _unannounced.Remove(id);
 
-            // The sender knows a later write than the pending one, and proposes a command if that write needs one.
+            // The marker's sender knows a newer write, and will propose it if necessary. Drop the local pending change.
             if (state.Key is { } key && state.IsOlderThan(writes) && IsPending(key))
             {
                 Core.Put(key, Core.Find(Committed, key));
@@ -88,15 +93,16 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
         local = ours.ValueOr(local);
         remote = theirs.ValueOr(remote);
 
-        // Without versions, a key that was changed back must still undo its first change if another member has merged that.
+        // A fallback for missing versions: the local log changed the key and then reverted it, but another member has merged only the first
+        // change. The revert must then be merged too.
         var isUndone = Scope.Overlaps && !theirs.IsFromApplication && Superseded.Contains(HashOf(key, remote));
         var isLocal = (IsLocalNewer(ours, theirs) ?? (isUndone || WinsThreeWay(key, local, remote))) && Core.CanReplace(remote);
         var result = isLocal ? local : remote;
         var isConflict = ReportOutcome(key, local, result, wasMerged: ours.Origin.IsIn(theirs.Seen));
         if (isConflict && !Replay.IsBaseExact)
-            ours.Forget(); // a member that has the right base may find no conflict, and its command must not count as stale
+            ours.Forget(); // a member with the exact merge base may find no conflict; do not treat its command as stale
         else if (isConflict && Array.TrueForAll(ours.Seen, Scope.LocalSeen.Has))
-            _conflicting.Add(id); // the done marker covers these writes, unlike those that an interrupted merge has brought in
+            _conflicting.Add(id); // the done marker will cover these writes, so no announcement is needed yet
         else if (isConflict || (StoredItem.AreSame(result, stored) && !ours.Seen.All(write => Scope.RemoteSeen.Has(write) || write.IsIn(theirs.Seen))))
             _unannounced.Add(id);
 
@@ -116,8 +122,9 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
         if (_versions.AnnouncedFor(entry, IdOf(key)) is not var (writes, isStale))
             return base.IsStale(entry, key, value);
 
-        // A write that the application has made during the merge also wins over concurrent values. It wins over the local log even if the
-        // sender has seen it, because a local call may have repeated it, which leaves no trace in the versions.
+        // An application write made during the merge wins over concurrent values. It also wins over all values from the local log, even if
+        // the sender has seen the write. The reason is that a local caller may have written the same value again, which the versions do not
+        // record.
         var (state, isLocal) = (_versions[IdOf(key)], Scope.LocalSeen.Has(writes[^1]));
         var isConcurrent = state.IsFromApplication && !Array.Exists(writes, state.Origin.MayPrecede);
         return isStale || (state.IsFromApplication && isLocal) || ((isConcurrent || isLocal) && !state.Origin.IsIn(writes) && !Scope.RemoteSeen.Has(state.Origin));
@@ -125,7 +132,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
 
     protected override void Accept(AppliedEntry entry, StoredItem key, StoredItem? value)
     {
-        // The log does not show a write that changed only the preview, so that write must be announced.
+        // A write that changed only the preview looks like a no-op in the log, so its version must be announced.
         if (!StoredItem.AreSame(Core.Find(key), value) && StoredItem.AreSame(Core.Find(entry.Before, key), value))
             _unannounced.Add(IdOf(key));
         else if (!entry.IsTagged && !StoredItem.AreSame(Core.Find(entry.Before, key), Core.Find(key)))
@@ -136,7 +143,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
 
     protected override bool DropMerged(VersionVector merged) => base.DropMerged(merged) && _unannounced.Count == 0;
 
-    // With both logs, the versions have already shown what the other member has merged, but not how it has resolved a conflict.
+    // If both logs are available, the versions already show which writes another member has merged. That member's done marker then matters
+    // only for keys that conflict with a remote application write.
     protected override bool IsCovered(StoredItem key, VersionVector merged) => _versions[IdOf(key)].Origin is var origin && Replay.HasBothLogs
         ? merged.Has(origin) && !Scope.RemoteSeen.Has(origin) && _remote[IdOf(key)] is { IsFromApplication: true } theirs && !Scope.LocalSeen.Has(theirs.Origin)
         : merged.Covers(Scope.Missing) || (origin.Index > 0 && merged.Has(origin));
@@ -159,7 +167,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
         return hasCommand;
     }
 
-    /// <summary>Whether the local value supersedes the remote one or vice versa; null if they are concurrent.</summary>
+    /// <summary>Returns true if the local value is newer, false if the remote value is newer, and null if the values are concurrent.</summary>
     private bool? IsLocalNewer(KeyState ours, KeyState theirs)
     {
         if (ours.Seen.Length == 0)
@@ -171,7 +179,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
         {
             (false, false) => null,
 
-            // An announcement can arrive without its value. The log that has seen more since the other's value is newer.
+            // Each log has seen the other's write, which is possible because a version can be announced without its value. The newer value
+            // belongs to the log that has seen further writes since then.
             (true, true) => !hasUnseenRemoteWrites && !(Scope.RemoteSeen.Has(ours.Origin) && ours.SeenSince(theirs.Origin).All(RemoteHas)),
             var (isNewer, _) => isNewer,
         };
@@ -182,7 +191,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
 
     private KeyVersion VersionOf(ulong id) => new(id, _versions[id].EndingWith(_versions[id].Origin));
 
-    // Without the state at the fork point, the effects of commands are unknown. The markers still show what has been merged.
+    // Without the state at the fork point, the effects of remote commands are unknown. Track only the markers in that case, which still
+    // show what has been merged.
     private IEnumerable<int> TrackRemote(AppliedEntry entry) => Replay.HasRemoteLog || entry.Marker is not null ? Track(_remote, entry) : [];
 
     private IEnumerable<int> Track(KeyVersions versions, AppliedEntry entry)

@@ -3,19 +3,21 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Collections.Protocol.Migrating;
 
-/// <summary>How a migration writes to one kind of collection.</summary>
-/// <param name="ItemType">The type of its items.</param>
-/// <param name="Encode">Turns a sequence of that type into one command per item.</param>
-/// <param name="Clear">The command that removes all items; null if the kind has none.</param>
+/// <summary>Turns the converted items of a migration into commands for one kind of target collection.</summary>
+/// <param name="ItemType">The item type of the target collection.</param>
+/// <param name="Encode">Encodes a sequence of items as one command per item.</param>
+/// <param name="Clear">Encodes the command that removes all items. It is null if the collection cannot be cleared.</param>
 internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byte[]>> Encode, Func<Groups.Unit, byte[]>? Clear)
 {
-    /// <summary>Whether equal items collapse into one without a loss, as in a set.</summary>
+    /// <summary>Whether duplicate items can be dropped without losing data, as in a set.</summary>
     public bool IgnoresDuplicates { get; init; }
 
     public static MigrationPlan Of<TItem>(Func<TItem, byte[]> add, Func<Groups.Unit, byte[]>? clear) =>
         new(typeof(TItem), items => ((IEnumerable<TItem>)items).Select(add), clear);
 
-    /// <summary>A digest of the content, which unlike the revision does not change in an election.</summary>
+    /// <summary>
+    /// Hashes a collection's items, to detect changes. The revision is unsuitable for that, because a leader election also changes it.
+    /// </summary>
     public static string DigestOf(CollectionState state)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -31,12 +33,13 @@ internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byt
     }
 
     /// <summary>
-    /// The commands that fill an empty collection. Each adds exactly one item, so the size of a partly filled collection says where to resume.
+    /// Returns the commands that fill an empty target. Each command adds exactly one item, so an interrupted copy can resume from the
+    /// target's item count.
     /// </summary>
     /// <param name="items">The converted items.</param>
-    /// <param name="scratch">Applies a command to a new collection of the target's kind, and returns its number of items.</param>
-    /// <param name="maxBytes">The limit of one command.</param>
-    /// <exception cref="InvalidOperationException">An item would be lost.</exception>
+    /// <param name="scratch">Applies a command to a scratch collection, which starts empty, and returns the resulting item count.</param>
+    /// <param name="maxBytes">The maximum size of one command.</param>
+    /// <exception cref="InvalidOperationException">An item is too large, has a duplicate key, or exceeds the target's capacity.</exception>
     public List<byte[]> Prepare(object items, Func<byte[], int> scratch, int maxBytes)
     {
         List<byte[]> commands = [];

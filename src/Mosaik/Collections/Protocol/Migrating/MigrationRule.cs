@@ -1,18 +1,18 @@
 namespace Mosaik.Collections.Protocol.Migrating;
 
-/// <summary>What a node does next about a migration (docs/protocol/migrations.md).</summary>
+/// <summary>A node's next step in migrating a source collection to a target collection (docs/protocol/migrations.md).</summary>
 internal enum MigrationStep
 {
-    /// <summary>The source is not online, or has not been confirmed as current.</summary>
+    /// <summary>The source is not online, or its local replica is not yet confirmed to be up to date.</summary>
     AwaitSource,
 
-    /// <summary>The register with the record is not online.</summary>
+    /// <summary>The register that stores the progress record is not online.</summary>
     AwaitRecord,
 
-    /// <summary>The target is not online, or this replica of it lacks copied items.</summary>
+    /// <summary>The target is not online, or its local replica has not yet received all copied items.</summary>
     AwaitTarget,
 
-    /// <summary>Replicas without the declaration still use the source or the target.</summary>
+    /// <summary>Replicas that are not configured with the migration can still write to the source or the target.</summary>
     AwaitRollout,
 
     /// <summary>Another node leads the target and copies the items.</summary>
@@ -21,24 +21,27 @@ internal enum MigrationStep
     /// <summary>This node leads the target and copies the items.</summary>
     Copy,
 
-    /// <summary>The source has changed since the copy.</summary>
+    /// <summary>The source has changed since it was copied, so calls to the target are rejected.</summary>
     Refuse,
 
     /// <summary>The application can use the target.</summary>
     Open,
 }
 
-/// <summary>Determines the next step of a migration from the facts that a node has gathered.</summary>
+/// <summary>Determines the next step of a migration from the state that a node has observed.</summary>
 internal sealed record MigrationRule
 {
-    /// <summary>The local copy of the record; null if there is none.</summary>
+    /// <summary>The local copy of the progress record, or null if there is none.</summary>
     public MigrationRecord? Record { get; init; }
 
     public bool IsRecordOnline { get; init; }
 
     public bool IsSourceOnline { get; init; }
 
-    /// <summary>Whether the source differs from what was copied; null until a linearizable read has followed the completion.</summary>
+    /// <summary>
+    /// Whether the source has changed since it was copied. It is null until the copy is complete and the source has been checked with a
+    /// linearizable read.
+    /// </summary>
     public bool? HasLateWrites { get; init; }
 
     public bool IsTargetOnline { get; init; }
@@ -49,13 +52,16 @@ internal sealed record MigrationRule
 
     public bool IsTargetEmpty { get; init; }
 
-    /// <summary>Whether a replica without the declaration can write to the source.</summary>
+    /// <summary>Whether a replica that is not configured with the migration can write to the source.</summary>
     public bool HasOldWriters { get; init; }
 
-    /// <summary>Whether a replica without the declaration can write to the target.</summary>
+    /// <summary>Whether a replica that is not configured with the migration can write to the target.</summary>
     public bool HasNewWriters { get; init; }
 
-    /// <summary>Whether those replicas have only just appeared. A replica that starts or stops can briefly have the target without the record.</summary>
+    /// <summary>
+    /// Whether all replicas counted by <see cref="HasNewWriters"/> appeared only moments ago. They may be false positives: while a replica
+    /// starts or stops, it can briefly have the target open without the progress register.
+    /// </summary>
     public bool AreNewWritersRecent { get; init; }
 
     private bool IsTargetInUse => HasNewWriters && !AreNewWritersRecent;
@@ -65,7 +71,8 @@ internal sealed record MigrationRule
         if (Record is { IsComplete: true })
             return AfterCopy(Record);
 
-        // A rollback from the release that has removed the declaration: the record has no quorum, and the target is in use.
+        // The target is in use, but the progress register has no quorum. This happens when a later release, which no longer declares the
+        // migration, is being rolled back to this release.
         if (!IsRecordOnline && IsTargetInUse && IsTargetOnline && !IsTargetEmpty)
             return MigrationStep.Open;
         return !IsSourceOnline ? MigrationStep.AwaitSource
@@ -81,7 +88,8 @@ internal sealed record MigrationRule
         if (HasLateWrites is true)
             return MigrationStep.Refuse;
 
-        // A leader that lacks the items leads a new group: the directories of the first one were deleted.
+        // The target lacks the copied items. If this node is nevertheless the leader, the target's data directories were deleted and its
+        // group was recreated, so copy again.
         if (TargetRevision < record.TargetRevision)
             return LeadsTarget && IsTargetOnline && IsSourceOnline && !HasOldWriters ? MigrationStep.Copy : MigrationStep.AwaitTarget;
         return HasLateWrites is false || IsTargetInUse ? MigrationStep.Open : MigrationStep.AwaitSource;

@@ -7,8 +7,8 @@ using Org.BouncyCastle.Crypto.Parameters;
 namespace Mosaik.Collections.Protocol.Rust;
 
 /// <summary>
-/// Sorts the items of a map, set or queue as Rust members do: in the order of a trie over their key hashes. Otherwise a member that fetches
-/// ranges of one snapshot from both Rust and .NET members would miss items.
+/// Sorts the items of a map, set or queue in the order that the Rust implementation uses, which is the traversal order of a hash trie. A
+/// Rust member may fetch different ranges of one snapshot from Rust and .NET members, and would miss items if their orders differed.
 /// </summary>
 /// <param name="writeHashInput">Produces the hash input of a key.</param>
 internal sealed class RustOrder(HashInputWriter writeHashInput)

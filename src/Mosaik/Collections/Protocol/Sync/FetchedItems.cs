@@ -12,17 +12,24 @@ internal abstract class FetchedItems
     /// <summary>The size of the items that are shared with the replica's current state.</summary>
     public long ReusedBytes { get; protected set; }
 
-    /// <summary>Reads and appends one item. Returns false if it is malformed, which the reader then reports, or out of order.</summary>
+    /// <summary>
+    /// Reads and appends one item. Returns false if the item is malformed or out of order. A malformed item also makes the reader invalid.
+    /// </summary>
     public abstract bool TryRead(ref CommandReader reader);
 
     /// <summary>Returns the tree, or null if the items do not form a valid snapshot.</summary>
     public abstract Tree<StoredItem>? Build();
 }
 
-/// <summary>Items in the order of the tree, which is verified for keys. Small items can stay serialized, in one block per leaf.</summary>
+/// <summary>
+/// Builds the tree from items that arrive in tree order, and verifies the order of keyed items. Small items can be packed: they stay
+/// serialized, in one block per leaf.
+/// </summary>
 internal sealed class OrderedItems(CollectionCore core, bool packs = true) : FetchedItems
 {
-    /// <summary>A replica with fewer items gains more from packing small items than from reusing them.</summary>
+    /// <summary>
+    /// If the replica already has this many items, unchanged items are reused instead of packed. For a smaller replica, packing saves more.
+    /// </summary>
     private const int MinReusedItems = 10_000;
 
     private readonly TreeBuilder<StoredItem> _items = new();
@@ -31,7 +38,7 @@ internal sealed class OrderedItems(CollectionCore core, bool packs = true) : Fet
     private readonly byte[] _block = new byte[TreeNode.Capacity * SmallItem.MaxCopiedLength];
     private int _blockBytes, _blockSlots;
 
-    // The previous item is an object, or else the end of the block.
+    // The previous item. If it was packed, Item is null, and its bytes start at offset Start in _block.
     private (ulong Rank, StoredItem? Item, int Start) _last;
 
     /// <inheritdoc/>
@@ -81,7 +88,10 @@ internal sealed class OrderedItems(CollectionCore core, bool packs = true) : Fet
         return true;
     }
 
-    /// <summary>Returns the replica's own item if it is equal, so that only the changed items exist twice during a transfer.</summary>
+    /// <summary>
+    /// Returns the replica's existing item if it equals the received item, so that only changed items are in memory twice during a
+    /// transfer.
+    /// </summary>
     private StoredItem Reuse(StoredItem item)
     {
         if (core.CounterpartOf(item, Count) is not { } own || !StoredItem.AreSame(own, item))
@@ -98,7 +108,10 @@ internal sealed class OrderedItems(CollectionCore core, bool packs = true) : Fet
     }
 }
 
-/// <summary>Items with keys, in the order of a Rust member. They are sorted at the end.</summary>
+/// <summary>
+/// Builds the tree from keyed items that a Rust member has sent. Rust uses a different key order, so the items are sorted after all have
+/// arrived.
+/// </summary>
 internal sealed class RustItems(CollectionCore core) : FetchedItems
 {
     private readonly List<(ulong Rank, StoredItem Item)> _items = [];

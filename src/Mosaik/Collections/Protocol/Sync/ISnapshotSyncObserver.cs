@@ -3,18 +3,18 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// <summary>Observes snapshot transfers, for metrics and logging.</summary>
 internal interface ISnapshotSyncObserver
 {
-    /// <summary>Another member was offered a snapshot.</summary>
+    /// <summary>Called when this node offers a snapshot to another member.</summary>
     void OnOffered();
 
-    /// <summary>This node has started a catch-up.</summary>
+    /// <summary>Called when this node starts to catch up.</summary>
     void OnStarted();
 
-    /// <summary>Items have arrived.</summary>
+    /// <summary>Called when a chunk of snapshot items arrives.</summary>
     void OnReceived(long bytes);
 
-    /// <summary>Sources have sent conflicting chunks, so the fetch restarts with one source.</summary>
+    /// <summary>Called when members have sent inconsistent chunks. The transfer then restarts from a single member.</summary>
     void OnMismatch();
 
-    /// <summary>This node has installed the snapshot.</summary>
+    /// <summary>Called after this node has installed the snapshot.</summary>
     void OnInstalled(TimeSpan duration, int items);
 }

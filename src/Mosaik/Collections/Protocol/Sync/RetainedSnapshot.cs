@@ -4,27 +4,31 @@ using Mosaik.Groups;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>A snapshot that is being served, in the order of the tree and, on demand, in the order of Rust members.</summary>
+/// <summary>
+/// A snapshot that this node keeps while other members fetch it. .NET members receive the items in tree order. The Rust implementation
+/// orders keys differently, so a re-sorted copy is created when a Rust member needs the snapshot.
+/// </summary>
 internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
 {
     private readonly ItemRange _chunk = new();
     private StoredItem[]? _forRust;
     private bool _hasTieAcrossBatches;
 
-    /// <summary>The last entry that the snapshot includes.</summary>
+    /// <summary>The last log entry that the snapshot includes.</summary>
     public LogCursor Anchor => anchor;
 
     public int Count => items.Count;
 
-    /// <summary>When it expires. Each fetch renews it.</summary>
+    /// <summary>The time at which the snapshot is discarded. Each fetch extends it.</summary>
     public TimeSpan ExpiresAt { get; set; }
 
     /// <summary>Whether the snapshot was offered to a Rust member, which never requests a second snapshot.</summary>
     public bool IsForRust { get; set; }
 
     /// <summary>
-    /// Sorts the items for Rust members, and returns whether its chunks can be combined with theirs. Ties may be ordered differently there,
-    /// so no tie may span two batches.
+    /// Sorts the items in the key order of the Rust implementation. Returns whether a requester can safely mix this node's chunks with
+    /// chunks from Rust members. Mixing is unsafe if keys with equal hashes straddle a batch boundary, because Rust may order such keys
+    /// differently.
     /// </summary>
     public bool OrderForRust(RustOrder order, int batch)
     {
@@ -38,7 +42,10 @@ internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
         return !_hasTieAcrossBatches;
     }
 
-    /// <summary>Returns up to <paramref name="count"/> items within a byte limit, but at least one. They are valid until the next call.</summary>
+    /// <summary>
+    /// Returns up to <paramref name="count"/> items. The byte limit is exceeded only if the first item alone is larger. The result is valid
+    /// until the next call.
+    /// </summary>
     public ItemRange GetChunk(int start, int count, long maxBytes, bool isForRust) =>
         isForRust && _forRust is not null ? _chunk.Fill(_forRust.AsSpan(start, count), maxBytes) : _chunk.Fill(items, start, count, maxBytes);
 }

@@ -6,21 +6,25 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-// Chooses sources and assembles their chunks.
+// Fetches a snapshot in chunks from its sources (the members that have offered it), and assembles the chunks in order.
 internal sealed partial class SnapshotCatchUp
 {
     private const int MaxRanges = 32;
 
-    /// <summary>The bytes in flight beyond each source's smallest window. A bond drops entries at four times this amount.</summary>
+    /// <summary>
+    /// Once this many bytes are in flight, each source is limited to its minimum request window. A connection between members starts to
+    /// drop log entries at four times this amount.
+    /// </summary>
     private const long MaxBytesInFlight = 4 * 1024 * 1024;
 
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
 
-    // A chunk that has to wait for an earlier one is copied into an array of the shared pool.
+    // A chunk that arrives out of order is buffered in a pooled array.
     private readonly RangeFetcher<ArraySegment<byte>> _ranges;
     private FetchedItems _items;
 
-    // Kept across restarts of the fetch, so that a restart does not request too many large items again.
+    // The size of the largest response so far, which is used to estimate the bytes in flight. It is kept when the fetch restarts, so that
+    // the restart does not request too much data again.
     private long _largestResponse;
 
     private void BeginFetching()
@@ -41,7 +45,7 @@ internal sealed partial class SnapshotCatchUp
         }
     }
 
-    /// <summary>Chooses the follower with the fewest requests in flight, and the leader only if all followers are busy.</summary>
+    /// <summary>Chooses the follower with the fewest requests in flight. The leader is chosen only if all followers are busy.</summary>
     private PeerId? NextSource(SnapshotOffer chosen)
     {
         PeerId? best = null;
@@ -65,7 +69,8 @@ internal sealed partial class SnapshotCatchUp
     }
 
     /// <summary>
-    /// Reassigns timed-out requests. If all sources are slow, the requests stay, because new responses would queue after theirs.
+    /// Reassigns timed-out requests to other sources. If all sources are slow, the requests stay pending, because responses to new requests
+    /// would only queue behind the late responses.
     /// </summary>
     private void ExpireFetches(TimeSpan now)
     {
@@ -73,7 +78,7 @@ internal sealed partial class SnapshotCatchUp
         foreach (var peer in late)
             _ranges.SourceOf(peer).Fail(now);
 
-        // A Rust member that has dropped its snapshot does not say so.
+        // A Rust member that has discarded its snapshot sends no error, so treat a timeout without any data as a discarded snapshot.
         var hasReceivedNothing = _chosen is { IsFromRust: true } && _items.Count == 0 && _ranges.OpenCount == _ranges.Count;
         var hasResponsiveSource = late.Length > 0 && _chosen?.Sources.Any(s => _ranges.SourceOf(s).BackoffUntil <= now) == true;
         foreach (var peer in late)
@@ -104,7 +109,7 @@ internal sealed partial class SnapshotCatchUp
                 ArrayPool<byte>.Shared.Return(rented);
             if (!reader.IsValid)
             {
-                BeginFetching(); // a part of the malformed chunk is in the tree
+                BeginFetching(); // restart, because part of the malformed chunk is already in the tree
                 RemoveSource(next.Source);
                 return next.Source != sender.Peer;
             }
@@ -137,7 +142,10 @@ internal sealed partial class SnapshotCatchUp
         return copy;
     }
 
-    /// <summary>Restarts with a single source, preferably the leader, after conflicting chunks. A sole source is not asked again.</summary>
+    /// <summary>
+    /// Restarts the fetch from a single source, preferably the leader, after inconsistent chunks. If there was only one source, that source
+    /// is dropped.
+    /// </summary>
     private void RestartWithSingleSource(PeerId source)
     {
         if (_chosen is not { } chosen)

@@ -10,12 +10,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Sync;
 
 /// <summary>
-/// Catches up a collection. The leader appends this node's request to the log, so that all members take a snapshot at the same index.
-/// This node fetches ranges of it from all of them in parallel.
+/// Brings a lagging member of a collection up to date with a snapshot. The leader appends this node's request to the log, so that all
+/// members take a snapshot at the same index and offer it. This node then fetches ranges of items from those members in parallel, and
+/// buffers new log entries in the meantime.
 /// </summary>
 /// <remarks>
-/// The order of the items is verified, so chunks of different snapshots are never combined. If the buffer has overflowed, the next
-/// catch-up fetches the entries after the snapshot from the leader.
+/// The item order is verified, so that chunks of different snapshots are not combined. If the entry buffer overflows, a second catch-up
+/// fetches the entries that follow the snapshot from the leader. <c>IsExtended</c> is true for .NET members and false for Rust members.
 /// </remarks>
 internal sealed partial class SnapshotCatchUp : CatchUp
 {
@@ -28,12 +29,13 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     private readonly TimeSpan _startedAt;
     private readonly LogIndex _firstTarget;
 
-    // The last entry that both logs can have, if the leader has reported a divergence.
+    // An upper bound on the last entry that the local log shares with the leader's log, if the leader has reported that the logs diverge.
     private LogCursor? _forkBound;
     private TimeSpan _nextRequestAt;
     private TimeSpan _retryDelay = InitialRetryDelay;
 
-    // Whether an offer with more history for a merge may still arrive. Other offers wait until the first request times out.
+    // Whether to wait for an offer that includes the log history needed to merge local changes. Other offers are not used until that offer
+    // arrives or the first request times out.
     private bool _awaitsBetterOffer;
 
     // The complete snapshot, while a merge compares it with the local items.
@@ -48,7 +50,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         _nextRequestAt = _startedAt = host.Now;
         replica.Observer?.OnStarted();
 
-        // A Rust leader reports only the end of its log. All that it appends later has its own term.
+        // A Rust leader reports only the end of its log. Its later entries have its own term, so the local log cannot share them.
         if (!leader.IsExtended)
             _forkBound = first.Previous;
         _awaitsBetterOffer = replica.History is not null && (leader.IsExtended || (!host.Committed.Index.IsZero && MayLearnForkPoint()));
@@ -62,7 +64,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     {
         base.Buffer(message);
         if (_chosen is not null && !IsUsable(_chosen.Anchor))
-            ChooseAgain(); // the buffer was full, and what it dropped is not in the snapshot
+            ChooseAgain(); // the buffer overflowed and dropped entries that this snapshot does not include
     }
 
     public override void BondDown(BondView bond)
@@ -77,7 +79,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             return;
         if (_fetched is not null)
         {
-            // Only groups without a voter configuration merge in several steps, and there a buffered entry cannot be misplaced.
+            // The result can be ignored. TryFinish fails only if a buffered entry conflicts with the voter configuration, and groups that
+            // merge have no voter configuration.
             _ = TryFinish();
             return;
         }
@@ -92,7 +95,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
 
         if (_chosen is null && now >= _nextRequestAt)
         {
-            // The request can be lost with a leader's term, so it is retried with backoff.
+            // The request can be lost in a leader change, so retry it with backoff.
             Host.Send(Leader.Peer, Request());
             _nextRequestAt = now + _retryDelay;
             _retryDelay = _retryDelay * 2 < _options.SnapshotRequestTimeout ? _retryDelay * 2 : _options.SnapshotRequestTimeout;
@@ -116,7 +119,10 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         return isValid;
     }
 
-    /// <summary>The first request includes the commit index, so that the leader can send a log suffix instead of a snapshot.</summary>
+    /// <summary>
+    /// Builds the catch-up request. The first request includes the local commit index, so that the leader can send just the missing entries
+    /// instead of a snapshot.
+    /// </summary>
     private SharedFrame Request()
     {
         var canContinue = _retryDelay == InitialRetryDelay && Leader.IsExtended && !Host.Committed.Index.IsZero && !Host.IsUnloaded;
@@ -125,7 +131,10 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             : SnapshotMessage.RequestFrame();
     }
 
-    /// <summary>Whether a Rust leader may come from the other side of a partition, and a .NET member can report the divergence point.</summary>
+    /// <summary>
+    /// Whether it is worth waiting for a .NET member to report where the logs diverged, which a Rust leader cannot do. This is the case if
+    /// a .NET member is connected and the leader has only just connected, possibly from the other side of a partition.
+    /// </summary>
     private bool MayLearnForkPoint()
     {
         foreach (var bond in Host.Bonds)
@@ -149,13 +158,13 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         if (known is null)
             _offers.Add(known = new SnapshotOffer(offer.Anchor, offer.Count, offer.VoterSet, isFromRust: !sender.IsExtended));
         else if (known.Count != offer.Count || !SnapshotVoters.AreSame(known.VoterSet, offer.VoterSet))
-            return true; // a conflicting snapshot for this anchor; the first offer wins
+            return true; // it conflicts with an earlier offer for the same log entry, so ignore it
         known.Sources.Add(sender.Peer);
         known.CausalHistory ??= offer.CausalHistory;
         known.Suffix ??= offer.Suffix;
         _awaitsBetterOffer &= Leader.IsExtended ? sender.Peer != Leader.Peer : !sender.IsExtended;
         if (!_awaitsBetterOffer && (_chosen is null || (_chosen.IsFromRust && sender.IsExtended)))
-            Choose(known); // a .NET snapshot can be verified and fetched in parallel
+            Choose(known); // prefer .NET members, whose snapshot can be verified and fetched in parallel
         return _chosen != known || known.Count > 0 || TryInstall();
     }
 
@@ -175,10 +184,12 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         return true;
     }
 
-    /// <summary>Whether all entries after an anchor are buffered.</summary>
+    /// <summary>Whether the buffer holds all entries that follow a snapshot.</summary>
     private bool IsBufferedAfter(LogCursor anchor) => anchor.Index >= Buffered.Target.Index;
 
-    /// <summary>Whether the entries after an anchor are available. A Rust leader never resends an entry.</summary>
+    /// <summary>
+    /// Whether the entries that follow a snapshot are buffered or can be requested again. A Rust leader never resends entries.
+    /// </summary>
     private bool IsUsable(LogCursor anchor) => IsBufferedAfter(anchor) || (Leader.IsExtended && anchor.Index >= _firstTarget);
 
     private void Choose(SnapshotOffer? offer)
@@ -223,7 +234,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             return true;
         }
 
-        // A Rust member sends no bootstrap id, but the leader of term 1 has bootstrapped the group.
+        // The lineage identifies the bootstrap that started a log. A Rust leader does not send it, but in term 1 it can be derived from the
+        // leader, because that leader bootstrapped the group.
         var lineage = LeaderLineage ?? (!Leader.IsExtended && Host.Term == Term.One ? Lineage.Of(Leader.Member) : null);
         _fetched = _replica.History?.Prepare(Host, state, chosen, lineage, _forkBound) ?? new Installation(state, []) { Shared = _forkBound };
         return TryFinish();

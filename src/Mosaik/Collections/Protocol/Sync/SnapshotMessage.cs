@@ -9,7 +9,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>The messages of snapshot transfer for collections.</summary>
+/// <summary>
+/// The messages with which a lagging member of a collection requests and fetches a snapshot. A snapshot is identified by the last log entry
+/// that it includes (the "anchor" in docs/protocol/collections.md).
+/// </summary>
 internal abstract record SnapshotMessage
 {
     private const ulong VotersType = 0x13;
@@ -30,7 +33,10 @@ internal abstract record SnapshotMessage
         Unavailable = 4,
     }
 
-    /// <summary>Decodes a state sync message that starts after the bond's tag. Returns null if it is malformed.</summary>
+    /// <summary>
+    /// Decodes a state sync message, without the connection's leading frame tag. Returns null if the message is malformed.
+    /// <paramref name="isExtended"/> is true if the sender supports the .NET protocol extensions.
+    /// </summary>
     public static SnapshotMessage? Read(ReadOnlyMemory<byte> message, bool isExtended)
     {
         var reader = new PostcardReader(message.Span);
@@ -91,7 +97,7 @@ internal abstract record SnapshotMessage
     }
 
     /// <summary>Encodes a chunk, copying the items' stored bytes.</summary>
-    [MethodImpl(MethodImplOptions.AggressiveOptimization)] // see ItemRange.Fill
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a node sends many items before tiered compilation would optimize this
     public static SharedFrame ChunkFrame(LogCursor anchor, int offset, ItemRange items)
     {
         var frame = SharedFrame.Rent(checked((int)(MaxHeaderBytes + items.Bytes)));
@@ -127,7 +133,7 @@ internal abstract record SnapshotMessage
         writer.WriteBytes(value.Span);
     }
 
-    /// <summary>Legacy peers neither send nor read the cursor.</summary>
+    /// <summary>Reads a request. Peers without the .NET protocol extensions, such as Rust nodes, send requests that have no fields.</summary>
     private static Request? ReadRequest(scoped ref PostcardReader reader, bool isExtended)
     {
         if (!isExtended || reader.IsAtEnd)
@@ -161,18 +167,18 @@ internal abstract record SnapshotMessage
         return offer with { VoterSet = voters, CausalHistory = history, Suffix = suffix };
     }
 
-    /// <summary>Requests a snapshot, or the log suffix after the requester's last committed entry.</summary>
+    /// <summary>Requests a snapshot, or only the log entries after the requester's last committed entry.</summary>
     internal sealed record Request(LogCursor? Last, UniqueId? Lineage, CausalHistory? CausalHistory = null) : SnapshotMessage;
 
-    /// <summary>Offers a snapshot that ends at the anchor.</summary>
+    /// <summary>Announces that the sender has a snapshot ready to be fetched.</summary>
     internal sealed record Offer(LogCursor Anchor, int Count, SnapshotVoters? VoterSet, CausalHistory? CausalHistory = null, LogSuffix? Suffix = null) : SnapshotMessage;
 
     /// <summary>Requests a range of items. The end is exclusive.</summary>
     internal sealed record Fetch(LogCursor Anchor, ulong Start, ulong End) : SnapshotMessage;
 
-    /// <summary>Items from a position on, still encoded.</summary>
+    /// <summary>The response to a fetch: <c>Count</c> encoded items, starting at item index <c>Offset</c>.</summary>
     internal sealed record Chunk(LogCursor Anchor, ulong Offset, int Count, ReadOnlyMemory<byte> Items) : SnapshotMessage;
 
-    /// <summary>Reports that the sender has no snapshot for the anchor.</summary>
+    /// <summary>Reports that the sender does not have the requested snapshot.</summary>
     internal sealed record Unavailable(LogCursor Anchor) : SnapshotMessage;
 }

@@ -4,22 +4,25 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>A snapshot and its sources. Each Rust member's snapshot is a separate offer, because its order of items is unique.</summary>
+/// <summary>
+/// A snapshot that this node can fetch, and the members that offer it. Snapshots from Rust members are tracked as separate offers, because
+/// each Rust member may order the items differently.
+/// </summary>
 internal sealed class SnapshotOffer(LogCursor anchor, int count, SnapshotVoters? voters, bool isFromRust)
 {
     public bool IsFromRust => isFromRust;
 
-    /// <summary>The last entry that the snapshot includes.</summary>
+    /// <summary>The last log entry that the snapshot includes.</summary>
     public LogCursor Anchor => anchor;
 
     public int Count => count;
 
     public SnapshotVoters? VoterSet => voters;
 
-    /// <summary>Its causal history, if a source has sent it.</summary>
+    /// <summary>The snapshot's causal history, or null if no member has sent it.</summary>
     public CausalHistory? CausalHistory { get; set; }
 
-    /// <summary>The entries before it that this member lacks, if the leader has sent them.</summary>
+    /// <summary>The log entries up to the snapshot that this member lacks, or null if the leader has not sent them.</summary>
     public LogSuffix? Suffix { get; set; }
 
     public SortedSet<PeerId> Sources { get; } = [];

@@ -9,12 +9,16 @@ using Mosaik.Primitives;
 namespace Mosaik.Collections.Protocol.Sync;
 
 /// <summary>
-/// Serves a collection to lagging members. The leader sends a log suffix if that suffices. Otherwise it appends the request to the log,
-/// so that every member takes a snapshot at the same index and offers it.
+/// Serves a collection's state to lagging members. If possible, the leader resends only the missing log entries. Otherwise, it appends the
+/// member's request to the log, so that every member takes a snapshot at the same index and offers it. <c>IsExtended</c> is true for .NET
+/// members and false for Rust members.
 /// </summary>
 internal sealed class SnapshotProvider(ISyncHost host, Replica replica, SnapshotSyncOptions options) : SyncProvider
 {
-    /// <summary>A Rust member with several sources hangs after a partial response, so only the bond limits its responses.</summary>
+    /// <summary>
+    /// The size limit of a response to a Rust member. It is as large as the connection allows, because a Rust member that fetches from
+    /// several members hangs if a response has fewer items than requested.
+    /// </summary>
     private const int MaxRustResponseBytes = 32 * 1024 * 1024;
 
     private static readonly TimeSpan MinRequestInterval = TimeSpan.FromSeconds(1);
@@ -22,7 +26,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     private readonly List<RetainedSnapshot> _retained = [];
     private readonly Dictionary<PeerId, TimeSpan> _requestedAt = [];
 
-    // The divergence point of each requester's history.
+    // For each requester, the index of the last entry that its log shares with the local log.
     private readonly Dictionary<PeerId, LogIndex> _forks = [];
     private readonly ServingQueue<SnapshotMessage.Fetch> _fetches = new(host);
     private readonly RetainedTail _tail = new(host, options.RetainedWrites, options.RetainedBytes, options.MaxBufferedBytes);
@@ -69,7 +73,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         {
             var voters = host.CommittedConfigEntry;
             if (voters?.Index > anchor.Index)
-                continue; // the voters changed after the snapshot; the requester asks again
+                continue; // the voter set changed after the snapshot was taken; the requester will retry
             var snapshot = Retain(anchor, items);
             _requestedAt.Remove(requester);
             if (host.Bonds.Find(requester) is not { } bond)
@@ -116,7 +120,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
                 return;
             }
 
-            // The requester cannot detect its rollback from the snapshot, which may have a higher index.
+            // The requester's log has diverged, so report the last entry that both logs may share. The snapshot alone would not show the
+            // requester that its entries are rolled back, because the snapshot may have a higher index.
             if (LogDivergence.Before(host, last) is { } shared)
                 host.Send(sender.Peer, SnapshotMessage.UnavailableFrame(shared));
         }
@@ -133,7 +138,10 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         host.TryFeed(replica.EncodeSnapshotRequest(sender.Peer));
     }
 
-    /// <summary>Offers the committed state directly, because the request may need the requester's own vote to be committed.</summary>
+    /// <summary>
+    /// Offers a snapshot of the committed state without waiting for the request to be committed. This avoids a deadlock when the commit
+    /// needs the lagging requester to reach a quorum.
+    /// </summary>
     private void OfferCommitted(BondView requester)
     {
         var anchor = host.Committed;
@@ -150,7 +158,10 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         replica.Observer?.OnOffered();
     }
 
-    /// <summary>Whether a Rust member can combine this node's chunks with those of other members.</summary>
+    /// <summary>
+    /// Whether this node can serve a snapshot to a Rust member. A Rust member combines chunks from all members, so all of them must use the
+    /// same item order.
+    /// </summary>
     private bool CanServeRust(RetainedSnapshot snapshot, BondView requester)
     {
         if (replica.Core.Keys is not { } keys)
@@ -160,7 +171,8 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         if (snapshot.OrderForRust(new RustOrder(hashed), options.FetchBatchSize))
             return true;
 
-        // If all other sources are .NET members, they agree on the order.
+        // Keys with equal hashes make the order ambiguous. That is harmless if all other members run .NET, because they break ties the same
+        // way.
         foreach (var bond in host.Bonds)
         {
             if (!bond.IsExtended && bond != requester)
@@ -197,7 +209,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         if (count == 0)
             return;
         Renew(snapshot);
-        var start = (int)fetch.Start; // below the count
+        var start = (int)fetch.Start; // checked against the item count above
         var items = snapshot.GetChunk(
             start, (int)count, sender.IsExtended ? options.ChunkSoftLimitBytes : MaxRustResponseBytes, isForRust: !sender.IsExtended);
         host.Send(sender.Peer, SnapshotMessage.ChunkFrame(fetch.Anchor, start, items));

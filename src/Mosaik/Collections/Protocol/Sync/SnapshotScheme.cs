@@ -10,7 +10,7 @@ internal sealed class SnapshotScheme(Replica replica, SnapshotSyncOptions option
     /// <inheritdoc/>
     public ISnapshotStore State { get; } = new ItemSnapshotStore(replica);
 
-    /// <summary>Items are copied, so that one item does not keep its whole message alive.</summary>
+    /// <summary>Always false. Items are copied out of received messages, so that one item does not keep a whole message in memory.</summary>
     public bool KeepsMessages => false;
 
     /// <inheritdoc/>

@@ -5,7 +5,7 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol.Sync;
 
-/// <summary>The voter configuration of a snapshot: its encoded log entry and that entry's index.</summary>
+/// <summary>The voter set in effect at a snapshot: the encoded configuration log entry, and that entry's index.</summary>
 internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
 {
     private const int MaxVarint = 10;
@@ -13,7 +13,7 @@ internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
     public static SnapshotVoters? Of((LogIndex Index, ConfigEntry Entry)? config) =>
         config is { } known ? new SnapshotVoters(known.Index, known.Entry.Encode()) : null;
 
-    /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
+    /// <summary>Decodes the output of <see cref="Encode"/>.</summary>
     public static bool TryRead(ReadOnlySpan<byte> bytes, out SnapshotVoters? config)
     {
         var reader = new PostcardReader(bytes);
