@@ -8,7 +8,7 @@ namespace Mosaik.FileSystem;
 /// </remarks>
 internal interface IDisk
 {
-    /// <summary>The directory's path, for messages.</summary>
+    /// <summary>The directory's path, for log and exception messages.</summary>
     string Path { get; }
 
     /// <summary>Returns the file names in ordinal order.</summary>
@@ -34,7 +34,9 @@ internal interface IDisk
     IDiskFile CreateFile(string name);
 
     /// <summary>Creates or replaces a file that reads as zeros, and reserves its space without writing it, if the file system supports that.</summary>
-    /// <returns>False if the reservation has failed. Writing the file instead then reports the cause.</returns>
+    /// <returns>
+    /// False if the space could not be reserved. The caller then fills the file with ordinary writes, which throw a specific error.
+    /// </returns>
     bool TryReserveFile(string name, long length);
 
     /// <summary>Renames a file, atomically replacing any existing target.</summary>

@@ -53,7 +53,7 @@ internal sealed class SystemDisk : IDisk
         }
         catch (IOException)
         {
-            return false; // the runtime's exception for a failed preallocation has no error code that IsFull could recognize
+            return false; // a failed preallocation has no error code, so IsFull cannot tell whether the disk is full
         }
     }
 
@@ -66,7 +66,9 @@ internal sealed class SystemDisk : IDisk
     /// <inheritdoc/>
     public void FlushDirectory() => SystemFiles.Calls.FlushDirectory(Path);
 
-    /// <summary>Creates the directories one at a time, because each survives a power failure only if its parent was fsynced.</summary>
+    /// <summary>
+    /// Creates missing directories one level at a time, because a new directory survives a power failure only if its parent was fsynced.
+    /// </summary>
     private static void Create(string path)
     {
         if (Directory.Exists(path) || System.IO.Path.GetDirectoryName(path) is not { } parent)

@@ -15,14 +15,14 @@ internal sealed class AgreedClock
     /// <summary>The size of the timestamp that precedes each command.</summary>
     public const int Length = sizeof(long);
 
-    /// <summary>The end of the year 9999, beyond which .NET has no dates.</summary>
+    /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const long MaxTimestamp = 253_402_300_799_999;
 
     // A lower bound for the agreed time, and the local monotonic time at which it was observed.
     private long _known;
     private TimeSpan? _knownAt;
 
-    /// <summary>Is mixed into the signature of a state machine whose commands have timestamps.</summary>
+    /// <summary>An id that is hashed into the signature of every state machine whose commands have timestamps.</summary>
     public static UniqueId Signature { get; } = UniqueId.From("mosaik.net/groups/agreed-time/1");
 
     /// <summary>The timestamp of the last applied command.</summary>
@@ -86,8 +86,8 @@ internal sealed class AgreedClock
     }
 
     /// <summary>
-    /// The lowest timestamp that a leader may assign. It advances at 90% of real time, so that entries still expire under a leader whose
-    /// clock is behind.
+    /// Returns the lowest timestamp that a leader may assign. This bound advances at 90% of real time, so that data with a time to live
+    /// still expires when the leader's wall clock is behind.
     /// </summary>
     private long Floor(TimeSpan now) => _knownAt is { } at ? _known + ((now - at).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
 }

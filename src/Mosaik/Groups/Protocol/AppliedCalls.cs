@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol;
 /// <param name="capacity">The number of ids to retain.</param>
 internal sealed class AppliedCalls(int capacity = AppliedCalls.Capacity)
 {
-    /// <summary>The number of ids that all members retain. They fit into one snapshot chunk.</summary>
+    /// <summary>The number of ids that every member retains. It is small enough for all ids to fit into one snapshot chunk.</summary>
     public const int Capacity = 100_000;
 
     private readonly HashSet<UniqueId> _ids = [];

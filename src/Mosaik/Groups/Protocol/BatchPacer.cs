@@ -5,9 +5,9 @@ namespace Mosaik.Groups.Protocol;
 /// the latest.
 /// </summary>
 /// <remarks>
-/// A message costs as much as hundreds of the commands in it. Callers write again when their commit arrives, so without pacing, concurrent
-/// callers would keep getting one message per command. A single caller never waits, and a high-latency link still gets a batch every
-/// millisecond. Only the group's loop uses this class.
+/// Sending a message costs as much as processing hundreds of commands. Callers typically submit their next command when the previous
+/// command commits, so without pacing, concurrent callers would keep causing one message per command. Pacing never delays a single
+/// sequential caller, and a high-latency link still gets a batch every millisecond. Only the group's event loop uses this class.
 /// </remarks>
 internal sealed class BatchPacer
 {

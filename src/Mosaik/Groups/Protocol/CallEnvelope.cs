@@ -4,12 +4,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// The prefix of each command in a group that deduplicates calls: <c>00</c>, or <c>01</c> followed by the call's id
-/// (docs/protocol/groups.md#repeatable-calls).
+/// The prefix of each command in a group that deduplicates calls. It is the byte <c>00</c> if the call has no id, or the byte <c>01</c>
+/// followed by the id (docs/protocol/groups.md#repeatable-calls).
 /// </summary>
 internal static class CallEnvelope
 {
-    /// <summary>Is mixed into the signature of a state machine whose commands have this prefix.</summary>
+    /// <summary>An id that is hashed into the signature of every state machine whose commands have this prefix.</summary>
     public static UniqueId Signature { get; } = UniqueId.From("mosaik.net/groups/repeatable-calls/1");
 
     public static void Write(UniqueId? id, IBufferWriter<byte> writer)

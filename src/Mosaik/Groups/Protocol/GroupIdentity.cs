@@ -27,7 +27,7 @@ internal static class GroupIdentity
         return WithSafety((GroupId)id, safety);
     }
 
-    /// <summary>The id of the group that differs from an <see cref="Safety.Available"/> one only in its safety mode.</summary>
+    /// <summary>Derives the id for a safety mode from the id that the same group has with <see cref="Safety.Available"/>.</summary>
     public static GroupId WithSafety(GroupId available, Safety safety) => safety.Digest is { } digest ? (GroupId)available.Derive(digest) : available;
 
     /// <summary>Hashes the three heartbeat options as 128-bit little-endian integers, with times in milliseconds.</summary>

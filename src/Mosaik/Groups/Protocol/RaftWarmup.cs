@@ -7,8 +7,8 @@ namespace Mosaik.Groups.Protocol;
 
 /// <summary>Runs an election and a leadership transfer on a group in memory, with one write after each.</summary>
 /// <remarks>
-/// This makes the JIT compiler compile about two hundred methods in advance. Otherwise it would do so during the first leadership
-/// transfer, while all writes of the group wait.
+/// This JIT-compiles about 200 methods in advance. Otherwise they would be compiled during the first real leadership transfer, while the
+/// group's writes are blocked.
 /// </remarks>
 internal sealed class RaftWarmup
 {
@@ -18,7 +18,9 @@ internal sealed class RaftWarmup
     private RaftWarmup(bool isMajority, RandomSource random) =>
         _nodes = [new(1, isMajority, random), new(2, isMajority, random), new(3, isMajority, random)];
 
-    /// <summary>Runs the warm-up in Majority or Available. Returns whether the leader has changed and all members have both writes.</summary>
+    /// <summary>
+    /// Runs the warm-up in Majority or Available mode. Returns whether the leader has changed and all members have both writes.
+    /// </summary>
     public static bool Run(bool isMajority, RandomSource random) => new RaftWarmup(isMajority, random).Run();
 
     private bool Run()
@@ -76,7 +78,7 @@ internal sealed class RaftWarmup
     {
         foreach (var to in _nodes)
         {
-            // The copy omits the tag. The receiver keeps slices of it.
+            // Copy the payload without its leading tag byte. A copy is needed because the receiver keeps slices of the buffer.
             if (to != from && outgoing.IsFor(to.Number))
                 to.Core.Receive(from.Settings.Self, outgoing.Frame.Payload[1..].ToArray(), _now, to.Effects);
         }
@@ -98,7 +100,7 @@ internal sealed class RaftWarmup
             Core = new RaftCore(Settings, new InMemoryLogStore(), this, random);
         }
 
-        /// <summary>The node's number, which other nodes also use for their bond with it.</summary>
+        /// <summary>The node's number. Other nodes also use it as the id of their connection to this node.</summary>
         public byte Number { get; }
 
         public RaftSettings Settings { get; }

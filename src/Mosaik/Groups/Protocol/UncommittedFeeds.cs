@@ -3,13 +3,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// Tracks <c>FeedAsync</c> commands that the leader has appended but that are not known to be committed. Their calls have completed, but
-/// they still count as in flight. Without that backpressure, a fast caller would force every follower into catch-up, and commits would
-/// stop.
+/// Tracks <c>FeedAsync</c> commands that the leader has appended but that are not known to be committed. These calls have already returned,
+/// but their commands still count toward the in-flight limit. Without this backpressure, a fast caller would make all followers fall
+/// behind, and nothing could be committed.
 /// </summary>
 /// <remarks>
-/// Entries of one leader and term are either committed in order or replaced by a later leader, so a change of the leader or term releases
-/// all of them. Only the group's loop uses this class.
+/// A leader's entries are either committed in order or replaced by a later leader. When the leader or the term changes, all tracked
+/// commands are therefore removed. Only the group's event loop uses this class.
 /// </remarks>
 internal sealed class UncommittedFeeds
 {
@@ -22,7 +22,7 @@ internal sealed class UncommittedFeeds
     /// <summary>Removes the commands that are no longer in flight.</summary>
     /// <param name="committed">The local commit index.</param>
     /// <param name="leader">The current leader.</param>
-    /// <param name="term">Its term.</param>
+    /// <param name="term">The current term.</param>
     /// <returns>The number and total size of the removed commands.</returns>
     public (long Commands, long Bytes) RemoveCompleted(LogIndex committed, PeerId? leader, Term term)
     {

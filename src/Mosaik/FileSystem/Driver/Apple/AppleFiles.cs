@@ -4,7 +4,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.FileSystem.Driver.Apple;
 
-/// <summary>The macOS system calls with which the storage layer makes files durable.</summary>
+/// <summary>The macOS system calls that the storage layer uses to flush and lock files.</summary>
 [UnsupportedOSPlatform("windows")]
 internal sealed partial class AppleFiles : UnixFiles
 {

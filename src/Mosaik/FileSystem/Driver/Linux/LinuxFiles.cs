@@ -4,7 +4,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Mosaik.FileSystem.Driver.Linux;
 
-/// <summary>The Linux system calls with which the storage layer makes files durable.</summary>
+/// <summary>The Linux system calls that the storage layer uses to flush and lock files.</summary>
 [UnsupportedOSPlatform("windows")]
 internal sealed partial class LinuxFiles : UnixFiles
 {

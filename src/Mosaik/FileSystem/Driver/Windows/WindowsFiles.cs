@@ -25,7 +25,7 @@ internal sealed partial class WindowsFiles : FileCalls
 
     public override void FlushDirectory(string folder)
     {
-        // Directories cannot be flushed. Every file name that must be durable is set by a write-through rename instead.
+        // Windows cannot flush a directory. Instead, every file that must be durable gets its final name through a write-through rename.
     }
 
     public override void Rename(string from, string to)
@@ -45,7 +45,7 @@ internal sealed partial class WindowsFiles : FileCalls
 
     public override void Delete(string path)
     {
-        // After the timeout one more attempt reports the error.
+        // If the retries time out, a final attempt lets the exception propagate.
         if (!SpinWait.SpinUntil(TryDelete, SharingTimeout))
             File.Delete(path);
 

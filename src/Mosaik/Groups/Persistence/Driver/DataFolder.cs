@@ -22,7 +22,7 @@ internal sealed class DataFolder : IDisposable
     private readonly IDisposable _folderLock;
     private readonly TaskScheduler _scheduler;
 
-    // For each group, the latest reservation of its directory. It completes when it is released.
+    // The latest reservation of each group's directory. The value completes when that reservation is released.
     private readonly Dictionary<GroupId, Completion> _reservations = [];
     private bool _isDisposed;
 
@@ -86,7 +86,10 @@ internal sealed class DataFolder : IDisposable
         }
     }
 
-    /// <summary>Reserves the directory of a group. A previous member that is shutting down may still be writing to it.</summary>
+    /// <summary>
+    /// Reserves a group's directory for exclusive use. The caller may have to wait, because a previous instance of the group on this node
+    /// can still be shutting down and writing to the directory.
+    /// </summary>
     /// <returns>A task that completes when the directory is free, and the action that releases the reservation.</returns>
     public (Task Free, Action Release) Reserve(GroupId group)
     {
@@ -99,10 +102,10 @@ internal sealed class DataFolder : IDisposable
         }
     }
 
-    /// <summary>The directory of a group, for messages.</summary>
+    /// <summary>The path of a group's directory, for log and exception messages.</summary>
     public string PathOf(GroupId group) => Path.Combine(Groups.Path, $"{group}");
 
-    /// <summary>Classifies an error in a directory.</summary>
+    /// <summary>Wraps an error that occurred in the directory <paramref name="path"/>, and classifies its cause.</summary>
     public StorageException ToStorageException(string path, Exception error) => new(path, error switch
     {
         JournalDamagedException => StorageProblem.Damaged,

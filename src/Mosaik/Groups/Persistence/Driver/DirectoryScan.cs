@@ -7,11 +7,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>
-/// The result of scanning the data directory for groups with the same name as a definition (docs/protocol/definitions.md#on-the-disk).
+/// The result of searching the data directory for stored groups that conflict with the group being opened: they have the same name but
+/// different settings, and therefore a different id (docs/protocol/definitions.md#on-the-disk).
 /// </summary>
-/// <param name="Groups">The conflicting groups and the definition's own group. It is empty if there is no conflict.</param>
+/// <param name="Groups">The conflicting groups, plus the group being opened if it is stored too. Empty if there is no conflict.</param>
 /// <param name="SeedMembers">
-/// The last known members of the seed, which is a stored Available group that can be converted to Majority. It is empty without a seed.
+/// The last known members of the seed group, which is a stored Available group whose data can be converted to Majority mode. Empty if there
+/// is no seed group.
 /// </param>
 /// <param name="RelatedGroups">The ids of all other stored groups with the same key.</param>
 internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadOnlyList<PeerId> SeedMembers, IReadOnlyList<GroupId> RelatedGroups)
@@ -19,7 +21,7 @@ internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadO
     /// <summary>Reads the directory. The call blocks.</summary>
     /// <param name="data">The data directory.</param>
     /// <param name="context">The group's context.</param>
-    /// <param name="local">The node's other groups, whose directories are in use.</param>
+    /// <param name="local">The other groups on this node. Directories of groups that are currently open are skipped.</param>
     /// <exception cref="IOException">The directory cannot be read.</exception>
     public static DirectoryScan Run(DataFolder data, GroupContext context, ILocalGroups local)
     {
@@ -46,7 +48,8 @@ internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadO
         if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.BaseId, safety) == id)
             return true;
 
-        // Earlier releases recorded no definition. A collection's key is derived from its name, but a group's key does not identify the group.
+        // Files from earlier releases have no Definition value and were matched by group key alone. For a collection that proves a
+        // conflict, because the key is derived from the name. Other groups can share a key without being related.
         return file.Definition is null
             ? context.Options.Collection is not null
             : file.Definition == metadata.Definition || (metadata.Identity is not null && file.Identity == metadata.Identity);

@@ -3,12 +3,12 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// <summary>Work that blocks on the disk, and therefore runs on a thread of <see cref="DiskWorkers"/>.</summary>
 internal sealed class DiskJob(Action body)
 {
-    /// <summary>Whether it opens or creates the directory of a group. Only a few such jobs run at once.</summary>
+    /// <summary>Whether the job opens or creates a group's directory. Only a few such jobs run concurrently.</summary>
     public bool OpensGroup { get; init; }
 
     public Exception? Error { get; private set; }
 
-    /// <summary>Set on the group's loop after <see cref="Run"/> has returned.</summary>
+    /// <summary>Set by the group's event loop after <see cref="Run"/> has returned.</summary>
     public bool IsDone { get; set; }
 
     /// <summary>Runs the work, and stores its exception in <see cref="Error"/>.</summary>

@@ -5,13 +5,16 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>Tracks the disk jobs that a group's loop has started. A hung disk keeps the group offline, but never prevents leaving it.</summary>
+/// <summary>
+/// Tracks the disk jobs that a group's event loop has started. A hung disk keeps the group offline, but never prevents the application from
+/// leaving the group.
+/// </summary>
 /// <param name="context">The group's context.</param>
 /// <param name="workers">The threads that run the jobs.</param>
 /// <param name="isLeaving">Whether the application is leaving the group.</param>
 internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<bool> isLeaving)
 {
-    /// <summary>How long a group that is being left waits for a disk that completes nothing.</summary>
+    /// <summary>How long shutdown waits for the next job to complete before it treats the disk as hung.</summary>
     public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
 
     private readonly ConcurrentQueue<DiskJob> _done = new();
@@ -21,17 +24,17 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
 
     public bool IsIdle => _running == 0;
 
-    /// <summary>Is called on the loop for each job that has completed.</summary>
+    /// <summary>The callback that the event loop invokes for each completed job.</summary>
     public Action<DiskJob>? Completed { get; set; }
 
-    /// <summary>Starts a job. The loop is woken when it has completed.</summary>
+    /// <summary>Starts a job. The event loop is woken when the job completes.</summary>
     public void Start(DiskJob job)
     {
         _running++;
         workers.Start(job, OnDone);
     }
 
-    /// <summary>Marks the jobs that have completed.</summary>
+    /// <summary>Marks each finished job as done, and invokes <see cref="Completed"/> for it.</summary>
     public void ProcessCompleted()
     {
         for (; _done.TryDequeue(out var job); _running--)
@@ -42,8 +45,8 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
         }
     }
 
-    /// <summary>Runs a job between two steps of the loop, and rethrows its exception.</summary>
-    /// <exception cref="DiskHangsException">The group is being left, and the disk does not respond.</exception>
+    /// <summary>Runs a job and waits for it between two iterations of the event loop. Rethrows the job's exception.</summary>
+    /// <exception cref="DiskHangsException">The group is shutting down, and the disk does not respond.</exception>
     public async Task RunAsync(Action body, bool opensGroup = false)
     {
         var job = new DiskJob(body) { OpensGroup = opensGroup };
@@ -55,7 +58,7 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
     }
 
     /// <summary>Waits for a task that depends on the disk.</summary>
-    /// <exception cref="DiskHangsException">The group is being left, and the disk does not respond.</exception>
+    /// <exception cref="DiskHangsException">The group is shutting down, and the disk does not respond.</exception>
     public async Task WaitForAsync(Task task, bool isClosing = false)
     {
         if (!task.IsCompleted)
@@ -66,7 +69,7 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
     }
 
     /// <summary>Waits until the loop is woken.</summary>
-    /// <exception cref="DiskHangsException">The group is being left, and the disk does not respond.</exception>
+    /// <exception cref="DiskHangsException">The group is shutting down, and the disk does not respond.</exception>
     public async ValueTask WaitAsync(TimeSpan timeout, bool isClosing = false)
     {
         if (isClosing || isLeaving())
@@ -80,7 +83,7 @@ internal sealed class DiskJobs(GroupContext context, DiskWorkers workers, Func<b
         await context.Loop.WaitAsync(timeout).ConfigureAwait(false);
     }
 
-    /// <summary>After the loop has ended: waits for the remaining jobs, however long they take.</summary>
+    /// <summary>Waits for the remaining jobs without a timeout. Called after the event loop has exited.</summary>
     public async Task DrainAsync()
     {
         for (ProcessCompleted(); !IsIdle; ProcessCompleted())

@@ -13,11 +13,11 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
 {
     private const int MaxThreads = 16;
 
-    // Creating a group takes several fsyncs. The other threads stay free for the writes of the groups that are already running.
+    // Limits concurrent jobs that open or create a group, which takes several fsyncs. This keeps threads free for running groups.
     private const int MaxOpening = 4;
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
-    // Also the monitor that idle threads wait on.
+    // This queue is also the lock object, and the monitor on which idle threads wait.
     private readonly Queue<(DiskJob Job, Action<DiskJob> Done)> _queue = new();
     private readonly Queue<(DiskJob Job, Action<DiskJob> Done)> _waitingToOpen = new();
     private int _opening;
@@ -25,7 +25,7 @@ internal sealed class DiskWorkers(TaskScheduler scheduler, Func<Task>? latency)
     private int _idle;
     private bool _isClosed;
 
-    /// <summary>The number of groups whose directory waits to be opened or created.</summary>
+    /// <summary>The number of queued jobs that will open or create a group's directory.</summary>
     public int Backlog
     {
         get

@@ -4,14 +4,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>The <c>group</c> files of a data directory, so that opening n groups does not read each file n times. Thread-safe; calls block.</summary>
+/// <summary>
+/// Caches the metadata file (named <c>group</c>) of each group in a data directory, so that opening n groups does not read every file n
+/// times. The class is thread-safe, and its calls block.
+/// </summary>
 internal sealed class FolderIndex(IDisk groups)
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<string, GroupFile> _known = new(StringComparer.Ordinal);
 
-    /// <summary>The groups whose files match, ordered by id.</summary>
-    /// <param name="isMatch">The filter. It is also applied to cached files, so it must read only lines that never change.</param>
+    /// <summary>Returns the groups whose metadata matches a filter, ordered by id.</summary>
+    /// <param name="isMatch">The filter. It may see outdated cached metadata, so it must test only properties that never change.</param>
     public List<(GroupId Id, GroupFile File)> Find(Func<GroupFile, bool> isMatch)
     {
         List<(GroupId, GroupFile)> found = [];
@@ -37,7 +40,7 @@ internal sealed class FolderIndex(IDisk groups)
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return null; // the directory's own group reports the error when it is opened
+            return null; // the error is reported when the group that owns this directory is opened
         }
     }
 }

@@ -8,16 +8,18 @@ using Mosaik.Groups.Protocol.Layouts;
 namespace Mosaik.Groups.Persistence.Driver;
 
 /// <summary>
-/// Keeps the layout and the history in the file <c>group</c> up to date, because they describe the entries. It belongs to the group's loop.
+/// Keeps two values in a group's metadata file (named <c>group</c>) up to date: the layout, which is the schema of the serialized log
+/// entries, and the history, which identifies the bootstrap, restore or recovery that started the log. Only the group's event loop uses
+/// this class.
 /// </summary>
 /// <remarks>
-/// A write that fails is retried, and does not stop the group: the file still has the previous content, and Windows refuses to replace it
-/// whenever a backup or a virus scanner is reading it. The journal detects a disk that has really failed.
+/// A failed write is retried and does not stop the group, because the file keeps its previous content. Such failures are expected on
+/// Windows while a backup tool or a virus scanner is reading the file. Real disk failures are detected by the journal.
 /// </remarks>
 /// <param name="context">The group's context.</param>
 /// <param name="jobs">Runs the writes.</param>
 /// <param name="folder">The directory.</param>
-/// <param name="stored">The layout that the directory has; null if types are not checked.</param>
+/// <param name="stored">The layout that is currently in the file, or null if type checking is disabled.</param>
 internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, GroupFolder folder, LayoutRecord? stored)
 {
     private readonly RejoinTimer _retry = new(context);
@@ -26,28 +28,32 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
     private LogCursor? _openedAt;
     private bool _isFailing;
 
-    /// <summary>When a failed write is retried.</summary>
+    /// <summary>The time at which a failed write will be retried.</summary>
     public TimeSpan NextDeadline => _isFailing && _writing is null ? _retry.Deadline : TimeSpan.MaxValue;
 
-    /// <summary>Whether a write is in flight. The journal waits for it, so that a crash leaves no entry that the stored record does not describe.</summary>
+    /// <summary>
+    /// Whether a write is in flight. Journal writes are delayed meanwhile, so that log entries do not reach the disk before the metadata
+    /// that describes them.
+    /// </summary>
     public bool IsWriting => _writing is not null;
 
     /// <summary>
-    /// Whether the file lacks the id of a recovery. The journal then waits even after a failure, because a member that restarted with the
-    /// previous id would discard the writes that it has acknowledged since.
+    /// Whether a recovery has assigned a new history id that is not in the file yet. Journal writes then stay delayed even if writing the
+    /// file fails. Otherwise the member could restart with the previous id and discard writes that it has acknowledged.
     /// </summary>
     public bool LacksRecovery { get; private set; }
 
     /// <summary>
-    /// Sets the log position and history that the directory was opened with. The layout is not written until the log changes, because the
-    /// group may still reject this release. Its recorded layout would then conflict with the group even after a downgrade.
+    /// Records the log position and history found when the directory was opened. A new layout is written only after the log changes,
+    /// because until then the group may still reject this release. If the rejected layout were stored, the member could not rejoin even
+    /// after a downgrade.
     /// </summary>
     public void Start(LogCursor last, GroupHistory? history) => (_openedAt, _stored.History) = (last, history);
 
-    /// <summary>After a step: starts a write if the content has changed.</summary>
+    /// <summary>Starts a write if the layout or the history has changed. Called after each iteration of the event loop.</summary>
     /// <param name="layout">The member's layout record.</param>
-    /// <param name="history">Its history.</param>
-    /// <param name="last">The end of its log.</param>
+    /// <param name="history">The member's history.</param>
+    /// <param name="last">The position of the member's last log entry.</param>
     public void Plan(LayoutRecord? layout, GroupHistory? history, LogCursor last)
     {
         if (last == _openedAt)

@@ -13,16 +13,20 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>Owns the <see cref="JournalCore"/> of one group: opens its directory, runs its jobs, and handles their errors.</summary>
+/// <summary>
+/// Performs the I/O for one group's write-ahead log (<see cref="JournalCore"/>): opens the directory, runs the disk jobs, and handles their
+/// errors.
+/// </summary>
 /// <remarks>
-/// <para>A full disk and a hung fsync are outages: the member is suspended and keeps its in-memory state, which includes everything on the disk.
-/// After a full disk, the journal is replayed as at startup, because a failed write leaves the files in an unknown state, and the missing entries are
-/// written again. Any other error stops the group.</para>
-/// <para>Only the group's loop uses this class.</para>
+/// <para>A full disk and a hung fsync are treated as temporary outages. The member is suspended but keeps its in-memory state, which is at
+/// least as recent as the data on disk. A failed write leaves the files in an unknown state, so after a full disk the journal is replayed
+/// as at startup, and the missing entries are written again. Any other error stops the group.</para> <para>Only the group's event loop uses
+/// this class. A step is one iteration of that loop.</para>
 /// </remarks>
 internal sealed class JournalDriver
 {
-    // A hung fsync is detected by counting polls instead of elapsed time, so that a paused process does not blame its disk.
+    // A hung fsync is detected by counting polls instead of measuring elapsed time, so that a process pause is not mistaken for a disk
+    // stall.
     private const int MaxPolls = 12;
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
@@ -61,23 +65,25 @@ internal sealed class JournalDriver
     /// <inheritdoc cref="StorageMetrics.Totals"/>
     public DiskTotals Totals => _metrics.Totals;
 
-    /// <summary>The size of the newest snapshot and of the log after it.</summary>
+    /// <summary>The combined size of the newest snapshot and the log that follows it.</summary>
     public long Bytes => _journal?.Writer.Usage is { } usage ? usage.LogBytes + usage.SnapshotBytes : 0;
 
-    /// <summary>The history that has lost a conflict, if its files must be moved aside before the directory is opened.</summary>
+    /// <summary>
+    /// Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened instead.
+    /// </summary>
     public HistoryYield? Replaces { get; init; }
 
-    /// <summary>The history that the next entries belong to.</summary>
+    /// <summary>The history that new entries belong to. Each bootstrap, restore or recovery of a group starts a new history.</summary>
     public GroupHistory? History { get; set; }
 
-    /// <summary>The disk outage because of which the member must disconnect from its peers, or null while the disk works.</summary>
+    /// <summary>The current disk outage, or null while the disk works. During an outage the member must disconnect from its peers.</summary>
     public GroupSuspension? Outage { get; private set; }
 
     /// <inheritdoc cref="JournalCore.IsBacklogged"/>
     public bool IsBacklogged => Outage is null && Journal.IsBacklogged;
 
     /// <inheritdoc cref="JournalCore.MustSync"/>
-    /// <remarks>During an outage nothing is sent at all.</remarks>
+    /// <remarks>False during an outage, because a suspended member sends no messages anyway.</remarks>
     public bool MustSync => Outage is null && Journal.MustSync;
 
     /// <summary>When the loop has to call <see cref="Advance"/> again.</summary>
@@ -100,12 +106,17 @@ internal sealed class JournalDriver
 
     private string Path => _data.PathOf(_id);
 
-    /// <summary>Opens and replays the directory. In Majority, the node then continues as the incarnation that is stored there.</summary>
+    /// <summary>
+    /// Opens the directory and replays the journal. In Majority mode, the member then reuses its stored incarnation id, so that peers know
+    /// that it has retained its state.
+    /// </summary>
     /// <param name="settings">The settings of the Raft core, which has not started. This method updates them.</param>
     /// <param name="machine">Takes snapshots, or null if the state machine cannot and all entries are kept.</param>
     /// <param name="seed">The stored Available group that this group replaces, if any.</param>
-    /// <param name="converts">Whether to copy that group's data into this directory.</param>
-    /// <returns>The journal; null if this release would misread its entries. No file has been changed then.</returns>
+    /// <param name="converts">Whether to copy the data of <paramref name="seed"/> into this directory.</param>
+    /// <returns>
+    /// The journal, or null if the stored entries are incompatible with this release's types. In that case no file was changed.
+    /// </returns>
     /// <exception cref="StorageException">The directory cannot be used.</exception>
     public async Task<OpenedJournal?> OpenAsync(RaftSettings settings, ISnapshotStore? machine, GroupId? seed, bool converts)
     {
@@ -132,14 +143,15 @@ internal sealed class JournalDriver
             StorageLog.SnapshotSkipped(_context.Logger, _id, name, Path);
         settings.AllowBootstrap &= !opened.IsReplacement;
 
-        // Available fsyncs lazily, so a crash can lose a term that the node has led. The node therefore gets a new incarnation at every start.
+        // Available mode delays fsyncs, so after a crash the node may not remember that it was the leader of a term. In that mode the node
+        // therefore uses a new incarnation at every start.
         if (settings.IsDurable)
             settings.Incarnation = opened.Files.Incarnation;
         _context.RestoreIncarnation(settings.Incarnation);
         return opened;
     }
 
-    /// <summary>Before the inputs of a step: handles the completed jobs, or tries to recover from a full disk.</summary>
+    /// <summary>Handles completed jobs, or tries to recover from a full disk. Called at the start of each step.</summary>
     /// <returns>The durable index, if a batch has completed.</returns>
     /// <exception cref="StorageException">The disk has failed.</exception>
     public LogIndex? Advance()
@@ -159,7 +171,9 @@ internal sealed class JournalDriver
         return null;
     }
 
-    /// <summary>After the inputs of a step: passes Raft's write request to the journal, and starts the jobs that are due.</summary>
+    /// <summary>
+    /// Passes Raft's write request to the journal, and starts the jobs that are due. Called after each step has processed its inputs.
+    /// </summary>
     /// <exception cref="StorageException">The disk has failed.</exception>
     public void Persist(WriteRequest? request)
     {
@@ -194,7 +208,7 @@ internal sealed class JournalDriver
             _voters?.Plan(voters);
     }
 
-    /// <summary>Writes what is pending while the group is being left. Returns whether nothing is left to wait for.</summary>
+    /// <summary>Writes pending changes during shutdown. Returns true once there is nothing more to wait for.</summary>
     public bool TryDrain()
     {
         if (IsFull)
@@ -205,14 +219,20 @@ internal sealed class JournalDriver
         return IsFull || ((Journal.IsIdle || _recorder is { LacksRecovery: true }) && _recorder is not { IsWriting: true });
     }
 
-    /// <summary>Describes a failed read of this directory.</summary>
+    /// <summary>Wraps an error that occurred while reading this directory.</summary>
     public StorageException ToStorageException(IOException error) => _data.ToStorageException(Path, error);
 
-    /// <summary>Creates the exception for a stale restore. Passing it to <see cref="CloseAsync"/> marks the directory.</summary>
+    /// <summary>
+    /// Creates the exception for a directory that was restored from an outdated copy. If the exception is passed to
+    /// <see cref="CloseAsync"/>, the directory is marked as stale.
+    /// </summary>
     public StorageException CreateStaleCopyError(string evidence) => new(Path, StorageProblem.OldCopy, new IOException($"{evidence}."));
 
-    /// <summary>Waits for the jobs that are running, and releases the directory. If the disk hangs, that continues in the background.</summary>
-    /// <param name="cause">Why the member has stopped; null if it was left.</param>
+    /// <summary>
+    /// Waits for running jobs, and releases the directory. If the disk hangs, the method returns and the cleanup continues in the
+    /// background.
+    /// </summary>
+    /// <param name="cause">The error that stopped the member, or null if the application left the group.</param>
     public async Task CloseAsync(Exception? cause)
     {
         var closing = _context.Scheduler.Start(() => ReleaseAsync(cause));
@@ -352,8 +372,8 @@ internal sealed class JournalDriver
 
     private void Reopen(Incarnation incarnation, LogIndex flushed)
     {
-        // Replaying the journal is expensive, so first check that the disk has space for a segment.
-        // An unfinished snapshot may be what has filled the disk.
+        // Replaying the journal is expensive, so first check that the disk has space for a segment. Delete any unfinished snapshot
+        // beforehand, because it may have filled the disk.
         var disk = _data.Groups.Open($"{_id}");
         disk.Delete(SnapshotWriter.Name);
         JournalFiles.PrepareSegment(disk, _data.Limits.Segments.Smallest);

@@ -4,7 +4,7 @@ using Mosaik.Groups.Driver;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>The instruments <c>mosaik.groups.disk.*</c> of one group.</summary>
+/// <summary>Records the <c>mosaik.groups.disk.*</c> metrics of one group.</summary>
 internal sealed class StorageMetrics
 {
     private readonly GuardedCounter _flushes;
@@ -27,7 +27,7 @@ internal sealed class StorageMetrics
         GuardedCounter.Initialize(_labels, _flushes, _time);
     }
 
-    /// <summary>The same values, for the node's status report. Any thread may read them.</summary>
+    /// <summary>The current metric values, for the node's status report. Safe to read from any thread.</summary>
     public DiskTotals Totals => new(Volatile.Read(ref _lastBytes), Volatile.Read(ref _flushCount), new TimeSpan(Volatile.Read(ref _flushTicks)));
 
     public void Flushed(TimeSpan time, long bytes)

@@ -5,15 +5,18 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Persistence.Driver;
 
-/// <summary>Keeps the <see cref="VotersFile"/> of an open directory up to date. It belongs to the group's loop.</summary>
-/// <remarks>Nothing waits for the file. A failed write is repeated when the voters or the bonds change, and the journal detects a failed disk.</remarks>
+/// <summary>Keeps the <see cref="VotersFile"/> in a group's directory up to date. Only the group's event loop uses this class.</summary>
+/// <remarks>
+/// The file is written in the background, and no operation waits for it. A failed write is retried the next time the voters or their
+/// connections change. Detecting disk failures is left to the journal.
+/// </remarks>
 internal sealed class VoterRecorder(GroupContext context, DiskJobs jobs, IDisk disk, IReadOnlyList<VoterRecord> stored)
 {
     private IReadOnlyList<VoterRecord> _seen = stored;
     private string? _text = VotersFile.Format(stored);
     private DiskJob? _writing;
 
-    /// <summary>After a step: starts a write if the file is outdated.</summary>
+    /// <summary>Starts a write if the file is outdated. Called after each iteration of the event loop.</summary>
     public void Plan(IReadOnlyList<VoterRecord> voters)
     {
         if (_writing is { IsDone: false })

@@ -4,11 +4,16 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The header of a batch. A batch is the unit of group commit: one fsync makes it durable.</summary>
-/// <remarks>Every header repeats the term and the vote, so they need no file of their own, and the batch after a torn write has them too.</remarks>
-/// <param name="Salt">The salt of the segment.</param>
+/// <summary>
+/// The header of a batch in the write-ahead log. A batch is a set of log changes that a single fsync makes durable (group commit).
+/// </summary>
+/// <remarks>
+/// Every header contains Raft's current term and vote. They therefore need no separate file, and the batch that is written after a torn
+/// write records them again.
+/// </remarks>
+/// <param name="Salt">The random value from the segment's header. It prevents payload bytes from being mistaken for a batch header.</param>
 /// <param name="Number">The batch number. The numbering continues across segments.</param>
-/// <param name="Covers">How many batch numbers this batch represents: more than 1 if several batches were joined.</param>
+/// <param name="Covers">How many consecutive batch numbers this batch uses. It is greater than 1 only if several batches were merged.</param>
 /// <param name="BodyLength">The length of the body, which follows the header.</param>
 /// <param name="Term">The current term.</param>
 /// <param name="Vote">The candidate that the member voted for in that term.</param>
@@ -26,7 +31,7 @@ internal readonly record struct BatchHeader(
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAT1"u8;
 
-    /// <summary>The bytes that a batch with such a body occupies in a segment.</summary>
+    /// <summary>Returns the size of a batch on disk, including its header and padding.</summary>
     public static long SizeOfBatch(long bodyBytes) => JournalBlock.RoundUp(Length + bodyBytes);
 
     /// <summary>Writes the header and the checksum. The body must already be in the buffer.</summary>
@@ -37,7 +42,9 @@ internal readonly record struct BatchHeader(
         WriteChecksum(batch, checksum);
     }
 
-    /// <summary>Completes a header with the checksum that <see cref="WriteFields"/> has started.</summary>
+    /// <summary>
+    /// Stores the final checksum in the header. The caller must have appended the body to the hash from <see cref="WriteFields"/>.
+    /// </summary>
     public static void WriteChecksum(Span<byte> head, XxHash3 checksum) =>
         BinaryPrimitives.WriteUInt64LittleEndian(head[ChecksumOffset..], checksum.GetCurrentHashAsUInt64());
 
@@ -82,7 +89,10 @@ internal readonly record struct BatchHeader(
         return header.Covers > 0;
     }
 
-    /// <summary>Whether a batch of this segment with this number starts here and extends past the end of the bytes.</summary>
+    /// <summary>
+    /// Whether <paramref name="bytes"/> starts with a batch header that has this salt and number, but is too short to contain the batch's
+    /// body.
+    /// </summary>
     public static bool Overruns(ReadOnlySpan<byte> bytes, ulong salt, ulong number) =>
         bytes.Length >= Length && bytes.StartsWith(Magic) && BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]) == salt
         && BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]) == number

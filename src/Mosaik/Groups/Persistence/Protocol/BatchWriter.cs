@@ -27,10 +27,11 @@ internal static class BatchWriter
         }
     }
 
-    /// <summary>Writes the same bytes as <see cref="Write"/> through a buffer of about <paramref name="chunkBytes"/>.</summary>
+    /// <summary>Produces the same output as <see cref="Write"/>, using a buffer of only about <paramref name="chunkBytes"/> bytes.</summary>
     /// <remarks>
-    /// The checksum starts with the header, which contains the body's length, so the body is serialized twice. That is faster than the page faults of
-    /// a buffer for the whole batch, which the array pool would also retain.
+    /// The body is serialized twice: first to write it and measure its length, then to compute the checksum, which covers the header's
+    /// length field before the body. A buffer for the whole batch would be slower because of page faults, and the array pool would keep
+    /// that buffer alive.
     /// </remarks>
     public static long WriteInChunks(IDiskFile file, long position, JournalBatch batch, BatchHeader header, int chunkBytes)
     {

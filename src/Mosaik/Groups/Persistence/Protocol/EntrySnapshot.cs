@@ -4,8 +4,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// The snapshot of a state machine that cannot take snapshots: all log entries up to an index, without the block padding that follows each batch in a
-/// segment. Each piece is encoded as the body of a batch.
+/// A substitute snapshot for state machines that do not support snapshots. It contains all log entries up to an index, and is smaller than
+/// the log segments because it has no block padding. Each piece (chunk) is encoded like the body of a journal batch.
 /// </summary>
 internal sealed class EntrySnapshot(ILogStore log, LogIndex last) : ISnapshotReader
 {

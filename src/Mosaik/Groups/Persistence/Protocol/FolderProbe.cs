@@ -4,17 +4,17 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Finds out whether a group's directory holds anything, without changing it and usually without reading all of it.</summary>
+/// <summary>Checks whether a group's directory contains data. The check changes no files, and stops at the first log entry.</summary>
 internal sealed class FolderProbe : IJournalReader
 {
     private FolderProbe()
     {
     }
 
-    /// <summary>Whether the member has seen a term.</summary>
+    /// <summary>Whether the journal records a nonzero Raft term.</summary>
     public bool HasTerm { get; private set; }
 
-    /// <summary>Whether the member has had log entries. A directory that cannot be read is assumed to have some.</summary>
+    /// <summary>Whether the member has ever stored a log entry. Also true if the directory cannot be read.</summary>
     public bool HasEntries { get; private set; }
 
     public static FolderProbe Of(IDisk disk, GroupFile metadata)

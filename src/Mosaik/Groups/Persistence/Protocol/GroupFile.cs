@@ -5,10 +5,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The text file <c>group</c>, which describes a group's directory for people and tools. It is written after the first batch.</summary>
+/// <summary>
+/// The metadata of a group's directory, stored in a text file named <c>group</c> for operators and tools. The file is created after the
+/// journal's first batch has been written.
+/// </summary>
 /// <param name="Label">A description of the collection or the state machine.</param>
 /// <param name="Safety">The safety mode, as it is written in settings.</param>
-/// <param name="Family">A value that all groups with the same key share.</param>
+/// <param name="Family">A fingerprint that is equal for all groups with the same group key.</param>
 /// <param name="Condition">The condition of the journal.</param>
 internal sealed record GroupFile(string Label, string Safety, string Family, FolderCondition Condition = FolderCondition.Intact)
 {
@@ -19,25 +22,31 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     /// <summary>The name that the application gave to the collection or group; null if it is not known.</summary>
     public string? Name { get; init; }
 
-    /// <summary>In a backup, and after its restore: the ids of the cluster in which it was taken.</summary>
+    /// <summary>The ids of the cluster in which a backup was taken. Set only in backups and in directories restored from them.</summary>
     public string? Cluster { get; init; }
 
-    /// <summary>A value that all groups competing for one name share; null in a directory that only earlier releases have opened.</summary>
+    /// <summary>
+    /// A fingerprint that is equal for all groups with the same name, even if their settings differ. Null if the file was written by an
+    /// earlier release.
+    /// </summary>
     public string? Definition { get; init; }
 
-    /// <summary>For a hosted group: a value derived from its name and signature, by which the directory is found after the key has changed.</summary>
+    /// <summary>
+    /// A fingerprint of the name and signature of a group that is registered with the .NET host. It is used to find the directory after the
+    /// group key has changed.
+    /// </summary>
     public string? Identity { get; init; }
 
-    /// <summary>The id of the group without a quorum that this one has replaced.</summary>
+    /// <summary>The id of the Available group from which this Majority group was converted, if any.</summary>
     public string? ConvertedFrom { get; init; }
 
-    /// <summary>The layout of the types in the entries, in Base64; null if it is not known.</summary>
+    /// <summary>The schema of the types that are serialized in the log entries, in Base64; null if it is not known.</summary>
     public string? Layout { get; init; }
 
-    /// <summary>The identity of the journal's history; null if it has none.</summary>
+    /// <summary>Identifies the bootstrap, restore or recovery that started this log; null if none is recorded.</summary>
     public GroupHistory? History { get; init; }
 
-    /// <summary>Returns a label without the collection id that it may contain.</summary>
+    /// <summary>Removes the hexadecimal collection id, if there is one, from a label.</summary>
     public static string DescriptionOf(string label) =>
         string.Join(' ', label.Split(' ').Where(static word => word.Length != 2 * UniqueId.Length || !word.All(char.IsAsciiHexDigit)));
 
@@ -85,9 +94,9 @@ internal enum FolderCondition
     /// <summary>The journal is corrupted, and its files are being quarantined.</summary>
     Damaged,
 
-    /// <summary>The journal has replaced a corrupted one, or one of another history.</summary>
+    /// <summary>The journal replaces an earlier journal that was corrupted or was discarded after a split brain.</summary>
     Replaced,
 
-    /// <summary>The directory is a stale restore: it lacks data that other members know it had persisted.</summary>
+    /// <summary>The directory was restored from an outdated copy: it lacks data that this member had reported to its peers as durable.</summary>
     StaleCopy,
 }

@@ -6,19 +6,28 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Opens the directory of one group, and handles corruption and stale restores (docs/protocol/storage.md#starting).</summary>
+/// <summary>
+/// Opens the directory of one group, and handles directories that are corrupted or were restored from an outdated copy
+/// (docs/protocol/storage.md#starting).
+/// </summary>
 /// <param name="disk">The directory.</param>
 /// <param name="group">The group's id.</param>
-/// <param name="metadata">The content for its <c>group</c> file.</param>
-/// <param name="voters">The n of Majority(n), or 0 in Available.</param>
+/// <param name="metadata">The content for the directory's metadata file.</param>
+/// <param name="voters">The n of Majority(n), or 0 in Available mode.</param>
 internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata, int voters)
 {
     private GroupFile _metadata = metadata;
 
-    /// <summary>The highest feature level that may be opened. Tools that apply no commands can open every level.</summary>
+    /// <summary>
+    /// The highest feature level (version of the state machine's behavior) that the journal may use. Tools that do not apply commands set
+    /// no limit.
+    /// </summary>
     public int MaxLevel { get; init; } = int.MaxValue;
 
-    /// <summary>Replays the journal. An empty directory gets a new journal with a new incarnation.</summary>
+    /// <summary>
+    /// Replays the journal. In an empty directory, creates a journal with a new incarnation id, so that peers treat the node as a new
+    /// member.
+    /// </summary>
     /// <param name="log">Receives the entries.</param>
     /// <param name="mayQuarantine">Whether a corrupted journal may be quarantined and replaced, because other members may have its data.</param>
     /// <param name="random">The source of the incarnation and the salts.</param>
@@ -44,7 +53,8 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
         }
         catch (JournalDamagedException damage) when (mayQuarantine)
         {
-            // Record the condition first. After a crash, the remaining files would look like the same incarnation with fewer votes and entries.
+            // Mark the directory as damaged before renaming any file. Otherwise, after a crash, the remaining files would look like a valid
+            // journal, and the member would keep its incarnation despite having lost votes and entries.
             (_metadata with { Condition = FolderCondition.Damaged }).Write(disk);
             return QuarantineAndRecreate(damage.Message, log, random, sizes);
         }
@@ -71,17 +81,21 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
         files.Write(new JournalBatch(), term, member, index);
     }
 
-    /// <summary>Assigns a new history id to the open directory before a recovery. Members of the previous history then yield to it.</summary>
+    /// <summary>
+    /// Stores a new history id before a recovery, to distinguish the recovered log from the old log. Members that have the previous id will
+    /// discard their log and adopt the recovered log.
+    /// </summary>
     public void StartHistory(OpenedJournal journal, bool isRestore, RandomSource random, DateTimeOffset time)
     {
         var history = GroupHistory.Succeeding(journal.History, UniqueId.Random(random), RaftCore.RecoveryTermAfter(journal.HardState.Term), time);
         Record(layout: null, history with { IsUnconfirmedRestore = isRestore });
     }
 
-    /// <summary>Renames the files of a history that has lost a conflict, and opens an empty journal in their place.</summary>
+    /// <summary>Renames the files of a log that has lost a split-brain conflict, and opens an empty journal in their place.</summary>
     public OpenedJournal Replace(HistoryYield yield, ILogStore log, RandomSource random, SegmentSizes sizes, out string suffix)
     {
-        // The same history can yield twice, and its earlier files must stay apart from these. An attempt that has failed keeps its suffix.
+        // The same history can be discarded twice, so append "+" until the suffix is unused. When resuming an interrupted attempt, reuse
+        // that attempt's suffix.
         var (names, found) = (disk.List(), GroupFile.Read(disk));
         var isResumed = found?.Condition == FolderCondition.Damaged;
         suffix = $".replaced-{yield.History.ToString(null, null)[..8]}";
@@ -91,23 +105,29 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
         if (!isResumed)
             TextFile.WriteText(disk, GroupFile.FileName + suffix, TextFile.ReadText(disk, GroupFile.FileName) ?? "");
 
-        // After a crash, every release finishes the renaming of a directory with this condition.
+        // Mark the directory as damaged. If the process crashes now, any release will finish renaming the files at the next startup.
         (_metadata with { Condition = FolderCondition.Damaged }).Write(disk);
         JournalFiles.Quarantine(disk, suffix);
         return Read(null, yield.AwaitsData ? FolderCondition.Replaced : FolderCondition.Intact, log, random, sizes) with { IsNew = false };
     }
 
-    /// <summary>Marks the directory as a stale restore, so that later starts refuse it even if no member is there to detect that again.</summary>
+    /// <summary>
+    /// Marks the directory as an outdated copy, so that later startups reject it even if no peer is available to report the problem.
+    /// </summary>
     public void MarkAsStaleRestore() => (_metadata with { Condition = FolderCondition.StaleCopy }).Write(disk);
 
-    /// <summary>Atomically replaces the history of an open directory, and its layout unless that is null.</summary>
+    /// <summary>
+    /// Atomically updates the history and the type layout in the metadata file. A null <paramref name="layout"/> keeps the stored layout.
+    /// </summary>
     public void Record(string? layout, GroupHistory? history)
     {
         _metadata = _metadata with { Layout = layout ?? _metadata.Layout, History = history };
         (_metadata with { Condition = GroupFile.Read(disk)?.Condition ?? FolderCondition.Intact }).Write(disk);
     }
 
-    /// <summary>The last configuration entry. It may be null if that entry has neither a target size nor a feature level.</summary>
+    /// <summary>
+    /// Returns the last configuration entry. May return null if that entry specifies neither a target voter count nor a feature level.
+    /// </summary>
     private static ConfigEntry? LastSizedEntryOf(OpenedJournal journal)
     {
         var bound = new LogIndex(Math.Min(journal.Log.Last.Index.Value, journal.Restored.LastConfigBound.Value));

@@ -6,16 +6,25 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <summary>Receives the records of a journal during replay, in the order in which they were written.</summary>
 internal interface IJournalReader
 {
-    /// <summary>An entry was appended. Its bytes are given without and with their length prefix, which is at a position in the body.</summary>
+    /// <summary>
+    /// Reports an appended entry. <paramref name="bytes"/> is the payload, <paramref name="encoded"/> is the payload with its length
+    /// prefix, and <paramref name="position"/> is the offset of that prefix in the batch's body.
+    /// </summary>
     void Append(LogIndex index, Term term, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> encoded, int position);
 
-    /// <summary>The entries from an index on were removed.</summary>
+    /// <summary>Reports that the entry at index <paramref name="at"/> and all later entries were removed.</summary>
     void Truncate(LogIndex at);
 
-    /// <summary>From here on, the log starts after a snapshot that ends at this cursor. The snapshot is a separate file.</summary>
+    /// <summary>
+    /// Reports that the following records continue from a snapshot whose last entry is <paramref name="cursor"/>. The snapshot is a
+    /// separate file.
+    /// </summary>
     void StartAfterSnapshot(LogCursor cursor);
 
-    /// <summary>In Available: the id of the bootstrap that wrote the entries of term 1, and whether the group has ever had a legacy peer.</summary>
+    /// <summary>
+    /// Reports two values used in Available mode. <paramref name="lineage"/> identifies the bootstrap that wrote the entries of term 1.
+    /// <paramref name="isMixed"/> is true if the group has ever had a member without the .NET protocol extensions, such as a Rust node.
+    /// </summary>
     void Lineage(UniqueId? lineage, bool isMixed);
 
     /// <inheritdoc cref="HardState.KnownPeers"/>

@@ -9,11 +9,11 @@ namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
 /// The body of one write-ahead log batch: appended entries, truncations and changed metadata. The term, vote and commit index are in the
-/// <see cref="BatchHeader"/>. The group's loop collects the records, and a disk thread serializes them.
+/// <see cref="BatchHeader"/>. The group's event loop collects the records, and a disk thread serializes them.
 /// </summary>
 internal sealed partial class JournalBatch
 {
-    // Upper bounds. A record starts with its kind and two numbers, and each entry is prefixed with its length.
+    // Upper bounds for serialized sizes. A record starts with its kind, index and term, and each entry is prefixed with its length.
     private const int MaxRecordBytes = 1 + 10 + 10 + 5 + UniqueId.Length;
     private const int MaxEntryOverhead = 5;
     private const int MaxMemberBytes = GroupMember.Length + 10 + 10;
@@ -35,7 +35,7 @@ internal sealed partial class JournalBatch
         FeatureLevel = 8,
     }
 
-    /// <summary>Whether entries begin with their <see cref="EntryKind"/>, as in Majority.</summary>
+    /// <summary>Whether entries begin with their <see cref="EntryKind"/>, as in Majority mode.</summary>
     public bool HasEntryKinds { get; init; }
 
     /// <summary>The total size of the batch's entries.</summary>
@@ -50,7 +50,7 @@ internal sealed partial class JournalBatch
     /// <summary>An upper bound for the bytes that <see cref="AddMetadata"/> adds.</summary>
     public static int MaxMetadataBytes(in HardState state) => (3 * MaxRecordBytes) + ((state.KnownPeers.Count + state.Watermarks.Count) * MaxMemberBytes);
 
-    /// <summary>Adds the log changes of a request that does not replace the log.</summary>
+    /// <summary>Adds the truncation and the entries of a write request. The request must not be one that replaces the whole log.</summary>
     public void Add(WriteRequest request)
     {
         if (request.TruncateFrom is { } from)
@@ -62,7 +62,9 @@ internal sealed partial class JournalBatch
         }
     }
 
-    /// <summary>Adds the changed parts of the hard state that a batch's header does not contain.</summary>
+    /// <summary>
+    /// Adds the hard state fields that differ from <paramref name="since"/>, except for the fields that are stored in the batch header.
+    /// </summary>
     public void AddMetadata(in HardState state, in HardState since)
     {
         if (state.Lineage != since.Lineage || state.IsMixed != since.IsMixed)
@@ -73,7 +75,7 @@ internal sealed partial class JournalBatch
             Watermarks(state.Watermarks);
     }
 
-    /// <summary>Adds a range of a log's entries.</summary>
+    /// <summary>Adds the log entries from <paramref name="after"/> (exclusive) to <paramref name="last"/> (inclusive).</summary>
     public void Append(ILogStore log, LogIndex after, LogIndex last)
     {
         for (var index = after.Next; index <= last; index = index.Next)
@@ -94,14 +96,18 @@ internal sealed partial class JournalBatch
         _entries.Add(bytes);
         EntryBytes += bytes.Length;
 
-        // An earlier release cannot read the configuration entry of a resized group. This record makes it report a newer format.
+        // Earlier releases cannot read the configuration entry of a resized group. Add a marker record that they do not recognize, so that
+        // they reject the journal with a "newer format" error.
         if (HasEntryKinds && ConfigEntry.IsSized(bytes.Span))
             _records.Add(new Record(Kind.Resized, default, default, 0));
         if (HasEntryKinds)
             MarkLevel(ConfigEntry.LevelOf(bytes.Span));
     }
 
-    /// <summary>Makes releases without feature levels report a newer format if the level is above 1.</summary>
+    /// <summary>
+    /// Adds a marker record if the feature level is above 1, so that releases that predate feature levels reject the journal with a "newer
+    /// format" error.
+    /// </summary>
     public void MarkLevel(int level)
     {
         if (level > 1)
@@ -133,7 +139,9 @@ internal sealed partial class JournalBatch
 
     public void Write(ref PostcardWriter writer) => Write(ref writer, int.MaxValue, null);
 
-    /// <summary>Serializes the body in chunks, each of which ends with the entry that reaches <paramref name="chunkBytes"/>.</summary>
+    /// <summary>
+    /// Serializes the body in chunks. A chunk is emitted at the first entry boundary at or after <paramref name="chunkBytes"/> bytes.
+    /// </summary>
     public void WriteChunks(int chunkBytes, Action<ReadOnlySpan<byte>> output)
     {
         var writer = new PostcardWriter([]);
@@ -208,7 +216,9 @@ internal sealed partial class JournalBatch
         }
     }
 
-    /// <summary>One change. A record of entries has the index of the first entry, and the count of consecutive entries with the same term.</summary>
+    /// <summary>
+    /// One log change. For appended entries, Index is the first index, and Count is the number of consecutive entries with the same term.
+    /// </summary>
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Record(Kind Kind, LogIndex Index, Term Term, int Count, UniqueId? Lineage = null);
 }

@@ -9,7 +9,7 @@ internal static class JournalBlock
     /// <summary>The block size in bytes, which is a multiple of every sector size in use.</summary>
     public const int Size = 4096;
 
-    /// <summary>The format that this version writes; it reads no other.</summary>
+    /// <summary>The storage format version. This release reads and writes only this version.</summary>
     public const uint Format = 1;
 
     /// <summary>Rounds a size up to whole blocks.</summary>

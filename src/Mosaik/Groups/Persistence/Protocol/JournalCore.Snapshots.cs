@@ -3,7 +3,8 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// A snapshot is saved to compact the log, and after a snapshot from another member has replaced the log.
+// Saves snapshots, either to compact the log or because a snapshot received from another member has replaced the log. A checkpoint is the
+// job that publishes a saved snapshot and starts a new segment.
 internal sealed partial class JournalCore
 {
     private SnapshotSaver? _saver;
@@ -19,12 +20,12 @@ internal sealed partial class JournalCore
 
     /// <summary>The size of the log at which a snapshot is due.</summary>
     /// <remarks>
-    /// The log must have grown by the size of the last snapshot, which bounds write amplification. A snapshot that consists of the entries is
-    /// worthwhile only if most of the log is the padding of small batches.
+    /// The log must have grown by the size of the last snapshot, which bounds write amplification. If the state machine does not support
+    /// snapshots, compaction only removes the padding between batches, so it waits until at least half of the log is padding.
     /// </remarks>
     private long CompactionThreshold => Math.Max(Math.Max(_limits.SnapshotAfterBytes, _usage.SnapshotBytes), _machine is null ? 2 * _entryBytes : 0);
 
-    /// <summary>Returns, once, the error of a snapshot that will be retried.</summary>
+    /// <summary>Returns and clears the error of the last failed snapshot attempt. The snapshot will be retried.</summary>
     public Exception? TakeSnapshotError()
     {
         var error = _snapshotError;
@@ -50,7 +51,7 @@ internal sealed partial class JournalCore
             _saver = null;
         }
 
-        // A checkpoint in flight still uses the name of the temporary file.
+        // Do not start a snapshot during a write. The write may be a checkpoint, which still needs the temporary snapshot file.
         if (_saver is null && !_isWriting && !_isDeleting && (_pending.NeedsSnapshot ? MustSnapshot : IsCompactionDue(now)))
             _saver = BeginSnapshot();
         if (_isClosing && !_pending.NeedsSnapshot)
@@ -67,7 +68,8 @@ internal sealed partial class JournalCore
         var cursor = _applied.Cursor;
         var suffix = new JournalBatch { HasEntryKinds = _isSynchronous };
 
-        // The older snapshot must not be combined with the new log, even if its own log has an entry with this index and term.
+        // The log was replaced, so record a full truncation. Otherwise replay could combine the older snapshot with the new log if the old
+        // log happens to contain an entry with this index and term.
         if (_pending.NeedsSnapshot)
             suffix.Truncate(LogIndex.One);
         suffix.StartAfterSnapshot(cursor);

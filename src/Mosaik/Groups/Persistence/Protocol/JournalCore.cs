@@ -11,10 +11,11 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// completed jobs into a durable index (docs/protocol/storage.md#writing).
 /// </summary>
 /// <remarks>
-/// <para>After each step of Raft, the owner calls <see cref="Accept"/> and <see cref="Plan"/>, starts the <see cref="Jobs"/>, and holds back
-/// Raft's effects while <see cref="MustSync"/> is true. It reports each finished job to <see cref="Complete"/>.</para>
-/// <para>One batch is in flight at a time, and the next one contains everything that arrived meanwhile (group commit). After a failed
-/// batch the content of the file is unknown, so the journal continues only through <see cref="Resume"/>. Other failed jobs are retried.</para>
+/// <para>Each time Raft has processed its inputs (a step), the owner calls <see cref="Accept"/> and <see cref="Plan"/>, and starts the
+/// <see cref="Jobs"/>. It delays Raft's outputs while <see cref="MustSync"/> is true, and reports each finished job to
+/// <see cref="Complete"/>.</para> <para>One batch is in flight at a time, and the next batch contains all changes that arrived meanwhile
+/// (group commit). A failed batch leaves the file's content unknown, so the owner must reopen the journal and call <see cref="Resume"/>.
+/// Other failed jobs are retried.</para>
 /// </remarks>
 internal sealed partial class JournalCore
 {
@@ -31,13 +32,14 @@ internal sealed partial class JournalCore
     private ulong _preallocatedAfter;
     private bool _isWriting, _isPreallocating, _isDeleting, _isClosing;
 
-    // Whether the last batch is empty. It proves that the batch before it was complete, so that corruption there is not mistaken for a torn write.
+    // Whether the last batch is empty. An empty batch is written to prove that the preceding batch was complete. Replay then recognizes
+    // corruption in the preceding batch instead of mistaking it for a torn write.
     private bool _isSealed;
 
-    /// <param name="journal">What was read from the disk.</param>
-    /// <param name="log">The log that Raft continues. This class only reads it.</param>
+    /// <param name="journal">The journal that was replayed from disk.</param>
+    /// <param name="log">Raft's in-memory log. This class only reads it.</param>
     /// <param name="machine">Takes snapshots, or null if the state machine cannot.</param>
-    /// <param name="isSynchronous">Whether Raft acknowledges only what is durable, as in Majority.</param>
+    /// <param name="isSynchronous">Whether Raft waits for the fsync before it acknowledges entries, as in Majority mode.</param>
     /// <param name="limits">The sizes and intervals.</param>
     public JournalCore(OpenedJournal journal, ILogStore log, ISnapshotStore? machine, bool isSynchronous, JournalLimits limits)
     {
@@ -56,10 +58,10 @@ internal sealed partial class JournalCore
     /// <summary>Whether a batch is in flight.</summary>
     public bool IsWriting => _isWriting;
 
-    /// <summary>Whether so much waits for the disk that Raft must not get more input (backpressure).</summary>
+    /// <summary>Whether the unwritten data exceeds its limit, so that the owner must stop passing input to Raft (backpressure).</summary>
     public bool IsBacklogged => _pending.Batch.EntryBytes > _limits.BacklogBytes || _saver?.Suffix.EntryBytes > Math.Min(8 * _limits.BacklogBytes, _limits.SuffixBytes);
 
-    /// <summary>Whether Raft's effects have to wait, because its term or vote is not durable yet.</summary>
+    /// <summary>Whether Raft's outputs must be delayed because the current term or vote is not durable yet.</summary>
     public bool MustSync => _isSynchronous && !_requested.HasSameVote(_durable);
 
     /// <summary>Whether everything is on the disk and no job is running.</summary>
@@ -68,7 +70,9 @@ internal sealed partial class JournalCore
     /// <summary>When <see cref="Plan"/> will start a batch, unless a job completes first.</summary>
     public TimeSpan NextDeadline => _isWriting || (_isPreallocating && NeedsSegment) ? TimeSpan.MaxValue : BatchDueAt;
 
-    /// <summary>Whether the next batch may start a new segment, which it must not do while that segment is being preallocated.</summary>
+    /// <summary>
+    /// Whether the next batch might not fit into the current segment. Such a batch must wait for a running preallocation to finish.
+    /// </summary>
     private bool NeedsSegment => !_usage.HasSpaceFor(_pending.Batch.MaxBytes + JournalBatch.MaxMetadataBytes(_requested));
 
     private TimeSpan BatchDueAt
@@ -123,12 +127,12 @@ internal sealed partial class JournalCore
     /// <exception cref="IOException">A batch has failed.</exception>
     public LogIndex? Complete(JournalJob job, Exception? error, JournalUsage usage)
     {
-        // A segment whose preallocation has failed is created by the batch that needs it, which then reports the error.
+        // Ignore preallocation errors. The batch that needs the segment tries to create it again, and reports any error.
         _isPreallocating &= job is not JournalJob.Preallocate;
         if (job is JournalJob.Snapshot)
             _saver?.OnCompleted(error);
         if (job is JournalJob.DeleteObsolete)
-            (_isDeleting, _snapshotError) = (false, error); // the next checkpoint finds the remaining files again
+            (_isDeleting, _snapshotError) = (false, error); // files that were not deleted are retried after the next checkpoint
         if (job is not JournalJob.Batch batch)
             return null;
         if (error is not null)
@@ -147,10 +151,15 @@ internal sealed partial class JournalCore
         return _pending.Durable;
     }
 
-    /// <summary>Prepares for shutdown: what is pending is written immediately, and only a snapshot that the log depends on is saved.</summary>
+    /// <summary>
+    /// Prepares for shutdown. Pending changes are written without delay, and a snapshot is saved only if the log depends on it.
+    /// </summary>
     public void Close() => _isClosing = true;
 
-    /// <summary>Continues with a journal that was opened again after a failed job. No earlier job may be running or be reported.</summary>
+    /// <summary>
+    /// Resumes with a journal that was reopened after a failure. Earlier jobs must have finished, and must not be passed to
+    /// <see cref="Complete"/> afterwards.
+    /// </summary>
     public void Resume(OpenedJournal journal)
     {
         AbandonSnapshot();
@@ -173,7 +182,8 @@ internal sealed partial class JournalCore
 
     private JournalJob.Append NextBatch()
     {
-        // The rest of the hard state describes the new log, so it must not be written next to the old one.
+        // While a required snapshot is unsaved, the disk still holds the old log. Update only the term and vote then, because the other
+        // hard state fields describe the new log.
         var state = _pending.NeedsSnapshot ? _started with { Term = _requested.Term, Vote = _requested.Vote } : _requested;
         var batch = _pending.BeginBatch(isCheckpoint: false);
         batch.AddMetadata(state, since: _started);

@@ -1,4 +1,6 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The journal is corrupted: data that was once durable is missing or unreadable. Replay never guesses from what is left.</summary>
+/// <summary>
+/// Thrown when a journal is corrupted: data that was once durable is missing or unreadable. Replay never continues with partial data.
+/// </summary>
 internal sealed class JournalDamagedException(string problem) : IOException(problem);

@@ -2,7 +2,8 @@ using Mosaik.FileSystem;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// A journal that has lost its last segment looks intact, but lacks the latest votes and entries. An empty marker file therefore names that segment.
+// A journal whose last segment file is missing would look intact, although it lacks the latest votes and entries. To detect this, the name
+// of an empty marker file records the number of the newest segment.
 internal sealed partial class JournalFiles
 {
     /// <summary>The file extension of the marker.</summary>
@@ -10,7 +11,9 @@ internal sealed partial class JournalFiles
 
     private ulong _markedSegment;
 
-    /// <summary>Checks that the segment named by the marker, or a later one, exists. It must be called before the directory is modified.</summary>
+    /// <summary>
+    /// Checks that the segment named by the marker, or a later segment, exists. Call this method before modifying the directory.
+    /// </summary>
     /// <exception cref="JournalDamagedException">The segment is missing.</exception>
     public static void CheckNewest(IDisk disk)
     {
@@ -19,7 +22,10 @@ internal sealed partial class JournalFiles
             throw new JournalDamagedException($"{NameOf(newest, SegmentExtension)} is missing");
     }
 
-    /// <summary>Updates the marker before a batch is acknowledged. An older marker that a power failure brings back is harmless.</summary>
+    /// <summary>
+    /// Points the marker at the current segment. Called before a batch is acknowledged. A deleted marker may reappear after a power
+    /// failure, which is harmless because only the highest number is checked.
+    /// </summary>
     public void UpdateNewestMarker()
     {
         if (_markedSegment == _segment.Number)

@@ -47,22 +47,26 @@ internal sealed partial class JournalFiles
         foreach (var name in _disk.List().Where(n => n.EndsWith(TempExtension, StringComparison.Ordinal)))
             _disk.Delete(name);
 
-        // Delete unusable snapshots. A snapshot whose checkpoint never finished would otherwise be paired with the next batch that gets its number.
+        // Delete unusable snapshots. A snapshot is named after the number of the batch that follows it. If that batch was never written, an
+        // unrelated batch will reuse the number, and replay would wrongly pair the two.
         foreach (var name in unusable)
             _disk.Delete(name);
 
-        // Fsync the directory too, because the previous process may have been killed before it did so.
+        // Fsync the directory, because the previous process may have been killed before its own directory fsync.
         _disk.FlushDirectory();
         return restored;
     }
 
-    /// <summary>Replays from the newest snapshot that is intact and is followed by its segment. Returns null if there is no such snapshot.</summary>
+    /// <summary>
+    /// Replays from the newest intact snapshot for which the following log segment exists. Returns null if there is no such snapshot.
+    /// </summary>
     private RestoredLog? ReplayFromNewest(List<Segment> segments, ILogStore log, out List<string> unusable)
     {
         unusable = [];
         foreach (var (name, firstBatch) in NamesOf(SnapshotExtension))
         {
-            // If several segments start with this batch number, the earlier ones are empty: their process crashed before it wrote the batch.
+            // If several segments start with this batch number, all but the last are empty, because the process crashed before writing the
+            // batch.
             var begin = segments.FindLastIndex(s => s.Header.FirstBatch == firstBatch);
             var isUsed = begin >= 0 && HasBatch(segments[begin]);
             if (isUsed && StoredSnapshot.Read(_disk, name) is { } state)
@@ -89,7 +93,7 @@ internal sealed partial class JournalFiles
         return Replay(CollectionsMarshal.AsSpan(segments), new RestoredLog(log, null));
     }
 
-    /// <summary>The numbered files with an extension, in descending order.</summary>
+    /// <summary>Returns the numbered files that have the given extension, highest number first.</summary>
     private IEnumerable<(string Name, ulong Number)> NamesOf(string extension) =>
         from name in _disk.List()
         let number = NumberOf(name, extension)
@@ -97,8 +101,12 @@ internal sealed partial class JournalFiles
         orderby number descending
         select (name, number.Value);
 
-    /// <summary>Reads the headers of the consecutively numbered segments that end with the newest one.</summary>
-    /// <remarks>Segments before a gap were already deleted: a power failure can undo some deletions and keep others.</remarks>
+    /// <summary>
+    /// Reads segment headers backward from the newest segment until the numbering has a gap. Returns the segments oldest first.
+    /// </summary>
+    /// <remarks>
+    /// Segments before a gap are obsolete. They had been deleted, but a power failure can undo some deletions and keep others.
+    /// </remarks>
     private List<Segment> ReadHeaders()
     {
         List<Segment> segments = [];
@@ -190,7 +198,8 @@ internal sealed partial class JournalFiles
     {
         _file = _disk.OpenFile(segment.Name);
 
-        // A segment that does not record its length takes no more batches: the next segment then proves where it ends.
+        // Treat a segment from an earlier release, whose header has no length, as full. The next batch then starts a new segment, whose
+        // first batch number lets replay detect a truncation of the old segment.
         (_segment, _position, _length, NextSegmentBytes) = (segment.Header, end, segment.Header.Length > 0 ? bytes.Count : end, null);
         if (lastBatch == 0)
             return;

@@ -3,7 +3,8 @@ using Mosaik.FileSystem;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// Creates segments: filled with zeros for small batches, and only reserved for large ones (docs/protocol/storage.md#writing).
+// Creates segment files. While batches are small, a new segment is filled with zeros in advance. While batches are large, its space is
+// reserved without being written (docs/protocol/storage.md#writing).
 internal sealed partial class JournalFiles
 {
     /// <summary>The name of the next segment while it is being preallocated.</summary>
@@ -12,7 +13,7 @@ internal sealed partial class JournalFiles
     private const int ZeroChunkBytes = 1 << 20;
     private const int BatchesInMean = 8;
 
-    // An exponential moving average, in bytes.
+    // The exponential moving average of the batch size, in bytes.
     private long _meanBatch;
 
     private bool HasLargeBatches => _meanBatch >= _sizes.LargeBatch;
@@ -29,7 +30,7 @@ internal sealed partial class JournalFiles
         }
         catch (IOException)
         {
-            disk.Delete(Prepared); // it occupies scarce space, and its content is unknown
+            disk.Delete(Prepared); // the partial file wastes disk space, and its content is unknown
             throw;
         }
     }
@@ -53,7 +54,9 @@ internal sealed partial class JournalFiles
         file.Flush();
     }
 
-    /// <summary>Limits each sample, so that one huge batch among small ones does not reach the threshold.</summary>
+    /// <summary>
+    /// Updates the average batch size. Each sample is capped, so that a single huge batch cannot make <see cref="HasLargeBatches"/> true.
+    /// </summary>
     private void AddToMean(long batch) => _meanBatch += (Math.Min(batch, _sizes.LargeBatch * BatchesInMean / 2) - _meanBatch) / BatchesInMean;
 
     private void BeginSegment(long batch)
@@ -79,7 +82,7 @@ internal sealed partial class JournalFiles
         (_segment, _position, _length, NextSegmentBytes) = (segment, JournalBlock.Size, _file.Length, null);
     }
 
-    /// <summary>Creates the next segment while a batch waits.</summary>
+    /// <summary>Creates the next segment on demand, when no preallocated segment is large enough for the batch being written.</summary>
     private void PrepareNow(long minimum)
     {
         if (_sizes.ReservedLength(minimum, HasLargeBatches) is { } reserved && _disk.TryReserveFile(Prepared, reserved))

@@ -3,7 +3,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 // Log compaction: finds the snapshots and segments that are no longer needed.
 internal sealed partial class JournalFiles
 {
-    // One more than necessary, so that a corrupted snapshot does not lose data.
+    // Replay needs only the newest snapshot. The previous snapshot is kept as a fallback in case the newest is corrupted.
     private const int RetainedSnapshots = 2;
 
     private IEnumerable<string> FindObsolete()
@@ -18,7 +18,8 @@ internal sealed partial class JournalFiles
                 yield return name;
         }
 
-        // The oldest segments go first, so that no gap arises. This includes deleted segments that have reappeared after a power failure.
+        // Return the oldest segments first, so that an interrupted deletion leaves no gap in the numbering. The result includes deleted
+        // segments that have reappeared after a power failure.
         var segments = ReadHeaders();
         var first = segments.FindIndex(segment => segment.Header.FirstBatch >= firstNeeded);
         foreach (var (name, number) in NamesOf(SegmentExtension).Reverse())

@@ -1,17 +1,21 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-// A truncated last segment looks like a journal that ends earlier. Its header records its length, except in segments of earlier
-// releases: their length is compared with the lengths that those releases chose (docs/protocol/storage.md#truncated-segments).
+// Detects a truncated last segment, which would otherwise look like a valid but shorter journal. Segment headers now record the file
+// length, but headers from earlier releases do not. For such a segment, this code checks whether an earlier release could have created a
+// file of the observed length (docs/protocol/storage.md#truncated-segments).
 internal sealed partial class JournalFiles
 {
-    // The space reserved for a batch is at most this multiple of its size: an empty entry takes one byte, and five are reserved.
+    // The maximum ratio of the space reserved for a batch to its actual size. The worst case is an empty entry: 5 bytes reserved, 1 used.
     private const int MaxReservedPerByte = 5;
 
-    /// <summary>Checks a last segment that does not record its length.</summary>
-    /// <exception cref="JournalDamagedException">No release can have created the segment with its present length.</exception>
+    /// <summary>Checks the last segment for truncation if its header does not record the file length.</summary>
+    /// <exception cref="JournalDamagedException">
+    /// The segment is truncated, because no release would have created it with this length.
+    /// </exception>
     private void CheckUnrecordedLength(List<Segment> segments)
     {
-        // A restored segment ends with its last batch, but no node has written to it, so no marker names it.
+        // Skip segments that have no "newest segment" marker file. A segment restored from a backup has no marker until a node writes to
+        // it, and it legitimately ends right after its last batch.
         if (segments is not [.., { Header.Length: 0 } last] || !NamesOf(MarkerExtension).Any(mark => mark.Number == last.Header.Number))
             return;
         var bytes = ReadAll(last);
@@ -22,7 +26,7 @@ internal sealed partial class JournalFiles
             // Skip to the end of the last batch.
         }
 
-        // Where unused blocks follow the last batch, no batch is missing.
+        // If unused blocks follow the last batch, no batch was lost. Only a completely full segment is compared with the previous segment.
         var isFull = reader.Position == bytes.Count;
         var mayBeSizedForBatch = bytes.Count > _sizes.Smallest && bytes.Count <= MaxReservedPerByte * firstBatch;
         if (bytes.Count < _sizes.Smallest
@@ -30,14 +34,18 @@ internal sealed partial class JournalFiles
             throw new JournalDamagedException($"{last.Name} is truncated to {bytes.Count} bytes");
     }
 
-    /// <summary>Whether a full segment can have been created with its length, given the length of the segment before it.</summary>
+    /// <summary>
+    /// Whether <paramref name="length"/> is a plausible original length for a segment that follows a segment of <paramref name="previous"/>
+    /// bytes.
+    /// </summary>
     private bool MayFollow(long previous, long length)
     {
         var usual = _sizes.After(previous);
         if (length == usual)
             return true;
 
-        // A full disk gets the smallest size, but then no successor of twice the usual size has been prepared.
+        // When the disk is full, a segment is created with the minimum size instead. Accept that size, unless the length of the
+        // preallocated next segment shows that this segment originally had the usual size.
         return length == _sizes.Smallest
             && (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOf(Prepared) != _sizes.After(usual)
                 || _sizes.After(usual) == _sizes.After(length));

@@ -49,16 +49,19 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>The number of the current segment, or 0 before the first batch.</summary>
     public ulong SegmentNumber => _segment.Number;
 
-    /// <summary>The largest size for the next segment. It is set once the current one is half full, if the mean batch size is small.</summary>
+    /// <summary>
+    /// The maximum size of the next segment to preallocate. Null until the current segment is half full, and not set while batches are
+    /// large.
+    /// </summary>
     public long? NextSegmentBytes { get; private set; }
 
-    /// <summary>The bytes of segments that a restart has to replay.</summary>
+    /// <summary>The number of log bytes that a restart has to replay.</summary>
     public long Size { get; private set; }
 
     /// <summary>The corrupted snapshots that replay has skipped in favor of older files.</summary>
     public List<string> SkippedSnapshots { get; } = [];
 
-    /// <summary>The current segment, and its first block after the last batch.</summary>
+    /// <summary>The name of the current segment, and the index of its first unused block.</summary>
     public (string Name, int Block) End => (NameOf(_segment.Number, SegmentExtension), (int)(_position / JournalBlock.Size));
 
     private long FreeBytes => _file is null ? 0 : _length - _position;
@@ -83,10 +86,12 @@ internal sealed partial class JournalFiles : IDisposable
         disk.FlushDirectory();
     }
 
-    /// <summary>The current sizes, given that of the newest snapshot.</summary>
+    /// <summary>Returns the journal's current disk usage, given the size of the newest snapshot.</summary>
     public JournalUsage UsageWith(long snapshotBytes) => new(SegmentNumber, FreeBytes, NextSegmentBytes, Size, snapshotBytes);
 
-    /// <summary>Appends a batch with this hard state in its header, and fsyncs it. Starts a new segment if the batch may not fit.</summary>
+    /// <summary>
+    /// Appends and fsyncs a batch, with the term, vote and commit index in its header. Starts a new segment if the batch might not fit.
+    /// </summary>
     public void Write(JournalBatch batch, Term term, GroupMember? vote, LogIndex committed)
     {
         var maxSize = BatchHeader.SizeOfBatch(batch.MaxBytes);
@@ -107,21 +112,25 @@ internal sealed partial class JournalFiles : IDisposable
     /// <summary>Publishes a snapshot, and starts a new segment after it.</summary>
     /// <param name="state">The snapshot, which is complete except for its header.</param>
     /// <param name="cursor">The last entry that the snapshot includes.</param>
-    /// <param name="configIndex">In Majority, the index of the configuration entry that is the snapshot's first piece.</param>
+    /// <param name="configIndex">In Majority mode, the log index of the configuration entry that is stored at the start of the snapshot.</param>
     /// <param name="rest">
-    /// Everything that the snapshot lacks: a <see cref="JournalBatch.StartAfterSnapshot"/> record for its cursor, the rest of the hard state, and the
-    /// entries after the cursor.
+    /// The first batch of the new segment. It contains a <see cref="JournalBatch.StartAfterSnapshot"/> record, the hard state fields that
+    /// are not in the batch header, and the entries after the snapshot.
     /// </param>
     /// <param name="term">The current term.</param>
     /// <param name="vote">The candidate that the member voted for in that term.</param>
     /// <param name="committed">An index that is known to be committed.</param>
     /// <param name="isEntries">Whether the snapshot consists of log entries.</param>
-    /// <returns>The files that precede the previous snapshot, in the order in which to delete them. Batches may be written meanwhile.</returns>
+    /// <returns>
+    /// The obsolete files, which are older than the previous snapshot, in deletion order. They can be deleted concurrently with later
+    /// writes.
+    /// </returns>
     public List<string> Checkpoint(
         SnapshotWriter state, LogCursor cursor, LogIndex configIndex, JournalBatch rest, Term term, GroupMember? vote, LogIndex committed,
         bool isEntries = false)
     {
-        // A snapshot without any segment counts as corruption, so a segment must exist in case the process crashes right after the rename.
+        // Replay treats a directory with a snapshot but no segment as corrupted. Create a segment first, in case the process crashes after
+        // the rename.
         if (_file is null)
             BeginSegment(0);
         state.WriteHeader(new SnapshotHeader(_group, cursor, _nextBatch, configIndex, isEntries));
@@ -135,7 +144,7 @@ internal sealed partial class JournalFiles : IDisposable
         }
         catch (IOException error) when (_length == 0 && _disk.IsFull(error))
         {
-            // No segment follows the snapshot, so replay cannot use it, and it occupies the space that the journal needs to continue.
+            // The new segment could not be created, and replay cannot use the snapshot without it. Delete the snapshot to free disk space.
             _disk.Delete(NameOf(_nextBatch, SnapshotExtension));
             throw;
         }

@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>A later version has written this data. The files are left unchanged, so that the later version can still read them.</summary>
+/// <summary>Thrown when a newer release wrote the data in a format that this release cannot read. The files are left unchanged.</summary>
 internal sealed class JournalFormatException : IOException
 {
     public JournalFormatException(uint format)

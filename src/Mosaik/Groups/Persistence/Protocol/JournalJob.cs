@@ -15,11 +15,17 @@ internal abstract record JournalJob
     /// <summary>Writes one batch.</summary>
     public sealed record Append(JournalBatch Changes, HardState HardState) : Batch(Changes, HardState);
 
-    /// <summary>Writes a last batch, publishes the finished snapshot, and starts a segment with the log that follows the snapshot.</summary>
-    /// <param name="Changes">The changes since the previous batch. They keep the older snapshot usable if the new one is corrupted.</param>
-    /// <param name="HardState">The hard state for both batches.</param>
+    /// <summary>
+    /// Writes a final batch to the current segment, publishes the finished snapshot, and starts a new segment with the entries after the
+    /// snapshot.
+    /// </summary>
+    /// <param name="Changes">
+    /// The changes since the previous batch. They are written to the old segment, so that replay can fall back to the older snapshot if the
+    /// new snapshot is corrupted.
+    /// </param>
+    /// <param name="HardState">The hard state for the headers of <paramref name="Changes"/> and <paramref name="Suffix"/>.</param>
     /// <param name="Point">The position of the snapshot.</param>
-    /// <param name="Suffix">Everything that the snapshot lacks.</param>
+    /// <param name="Suffix">The first batch of the new segment: the entries and metadata that the snapshot does not include.</param>
     /// <param name="IsEntries">Whether the snapshot consists of log entries, because the state machine cannot take snapshots.</param>
     public sealed record Checkpoint(JournalBatch Changes, HardState HardState, SnapshotPoint Point, JournalBatch Suffix, bool IsEntries)
         : Batch(Changes, HardState);
@@ -27,13 +33,15 @@ internal abstract record JournalJob
     /// <summary>Fills the next segment with zeros, so that later fsyncs write no file system metadata.</summary>
     public sealed record Preallocate(long Bytes) : JournalJob;
 
-    /// <summary>Deletes the files that the last checkpoint has made obsolete, which takes too long for a batch to wait for it.</summary>
+    /// <summary>
+    /// Deletes the files that the last checkpoint made obsolete. This is a separate job, so that slow deletions do not delay log writes.
+    /// </summary>
     public sealed record DeleteObsolete : JournalJob;
 
     /// <summary>A job on the temporary file of a snapshot.</summary>
     public abstract record Snapshot : JournalJob;
 
-    /// <summary>Appends to the snapshot, and fsyncs it after the last pieces.</summary>
+    /// <summary>Appends chunks to the snapshot file, and fsyncs the file after the last chunk.</summary>
     public sealed record WritePieces(IReadOnlyList<byte[]> Pieces, bool IsLast) : Snapshot;
 
     /// <summary>Deletes an unfinished snapshot.</summary>

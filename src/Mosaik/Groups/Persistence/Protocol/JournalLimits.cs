@@ -1,23 +1,28 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The sizes and intervals of a journal.</summary>
+/// <summary>The size limits and timing settings of a journal (a group's write-ahead log).</summary>
 internal sealed record JournalLimits
 {
     public SegmentSizes Segments { get; init; } = new();
 
-    /// <summary>A snapshot is saved when the log after the previous snapshot reaches both this size and the size of that snapshot.</summary>
+    /// <summary>
+    /// The minimum log growth in bytes that triggers a snapshot. The log must also have grown by the size of the previous snapshot.
+    /// </summary>
     public long SnapshotAfterBytes { get; init; } = 16 << 20;
 
-    /// <summary>How many bytes of entries may wait for the disk before the group stops accepting input.</summary>
+    /// <summary>The maximum size of unwritten entries, in bytes. Above it, the group stops accepting input.</summary>
     public long BacklogBytes { get; init; } = 32 << 20;
 
-    /// <summary>How many bytes of entries the heap can spare for the log that follows a snapshot which is being saved.</summary>
+    /// <summary>The memory limit, in bytes, for the entries that accumulate while a snapshot is being saved.</summary>
     public long SuffixBytes { get; init; } = long.MaxValue;
 
-    /// <summary>The minimum time between two batches if acknowledgements do not wait for the fsync, as in Available.</summary>
+    /// <summary>The minimum time between two batches if acknowledgements do not wait for the fsync, as in Available mode.</summary>
     public TimeSpan LazyInterval { get; init; } = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>The idle time after which a batch records the rest of the hard state, and proves that the previous one was not torn.</summary>
+    /// <summary>
+    /// The idle time after which an extra batch is written. That batch saves non-urgent state such as the commit index, and proves to
+    /// replay that the previous batch was written completely.
+    /// </summary>
     public TimeSpan IdleAfter { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>The delay before a failed snapshot is retried.</summary>

@@ -1,9 +1,11 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The sizes of a journal's files after a batch. <see cref="JournalCore"/> plans from these, and never reads the files.</summary>
+/// <summary>
+/// The sizes of a journal's files after a batch. <see cref="JournalCore"/> uses these values to schedule work without accessing the files.
+/// </summary>
 /// <param name="Segment">The number of the current segment.</param>
 /// <param name="FreeBytes">The unused bytes of the current segment.</param>
-/// <param name="NextSegmentBytes">The largest size for the next segment, once it is time to preallocate it.</param>
+/// <param name="NextSegmentBytes">The maximum size of the next segment, or null if preallocation is not due yet.</param>
 /// <param name="LogBytes">The bytes of all batches after the newest snapshot.</param>
 /// <param name="SnapshotBytes">The size of the newest snapshot.</param>
 internal sealed record JournalUsage(ulong Segment, long FreeBytes, long? NextSegmentBytes, long LogBytes, long SnapshotBytes)

@@ -2,8 +2,8 @@ using System.Diagnostics;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>Executes <see cref="JournalJob"/>s by calling <see cref="JournalFiles"/> and the snapshot writer, which it owns. Its calls block on the disk.</summary>
-/// <remarks>Jobs that may run at the same time use different files, so it needs no lock.</remarks>
+/// <summary>Executes <see cref="JournalJob"/>s with blocking disk I/O. It owns the <see cref="JournalFiles"/> and the snapshot writer.</summary>
+/// <remarks>The class needs no lock, because jobs that can run concurrently use different files.</remarks>
 internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
 {
     private readonly JournalFiles _files = opened.Files;
@@ -13,7 +13,7 @@ internal sealed class JournalWriter(OpenedJournal opened) : IDisposable
     /// <inheritdoc cref="JournalFiles.Incarnation"/>
     public Incarnation Incarnation => _files.Incarnation;
 
-    /// <summary>The sizes after the last successful batch.</summary>
+    /// <summary>The journal's disk usage after the last successful batch.</summary>
     public JournalUsage Usage { get; private set; } = opened.Usage;
 
     /// <exception cref="IOException">The disk has failed. After a failed batch, the journal must be opened again before the next write.</exception>

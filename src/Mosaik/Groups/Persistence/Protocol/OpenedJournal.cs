@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="HardState">The hard state that Raft starts with.</param>
 internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, RestoredLog Restored, HardState HardState)
 {
-    /// <summary>In Majority, the configuration entry of the snapshot, and its index.</summary>
+    /// <summary>In Majority mode, the configuration entry of the snapshot, and its index.</summary>
     public (LogIndex Index, ConfigEntry Entry)? VoterSet { get; init; }
 
     /// <inheritdoc cref="GroupFile.History"/>
@@ -20,13 +20,16 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
 
     public JournalUsage Usage => Files.UsageWith(Restored.State?.Bytes ?? 0);
 
-    /// <summary>Whether this journal has ever replaced a corrupted one. The group then exists, so this member must not bootstrap it.</summary>
+    /// <summary>
+    /// Whether this journal was created to replace a corrupted journal. If so, the group already exists, and this member must not bootstrap
+    /// it.
+    /// </summary>
     public bool IsReplacement { get; init; }
 
-    /// <summary>A description of the corruption that this start has found and quarantined, or null.</summary>
+    /// <summary>A description of the corruption that was found and quarantined while opening the directory, or null.</summary>
     public string? Damage { get; init; }
 
-    /// <summary>Whether this start has created the journal in an empty directory.</summary>
+    /// <summary>Whether the directory was empty, so that a new journal was created.</summary>
     public bool IsNew { get; init; }
 
     /// <summary>Restores the state machine from the snapshot, if there is one.</summary>

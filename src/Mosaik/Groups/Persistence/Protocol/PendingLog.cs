@@ -3,24 +3,27 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The changes of the log that wait for the next batch, and how much of the log is durable.</summary>
-/// <param name="last">The last entry of the journal that was opened.</param>
+/// <summary>Buffers log changes until the next batch is written to disk, and tracks how much of the log is durable.</summary>
+/// <param name="last">The index of the last entry on disk when the journal was opened.</param>
 /// <param name="hasEntryKinds">The value for <see cref="JournalBatch.HasEntryKinds"/>.</param>
 internal sealed class PendingLog(LogIndex last, bool hasEntryKinds)
 {
     private LogIndex _last = last;
     private JournalBatch _spare = new() { HasEntryKinds = hasEntryKinds };
 
-    // The end of the batch in flight. A truncation lowers it, because that batch does not contain the entries that replace its own.
+    // The index that becomes durable when the in-flight batch completes. Truncating the log lowers this index, because the replacement
+    // entries are not in that batch.
     private LogIndex _inFlight = last;
 
     /// <summary>The changes since the last batch began.</summary>
     public JournalBatch Batch { get; private set; } = new() { HasEntryKinds = hasEntryKinds };
 
-    /// <summary>The durable index: up to here, the log on the disk matches the log in memory.</summary>
+    /// <summary>The highest index up to which the log on disk matches the log in memory.</summary>
     public LogIndex Durable { get; private set; } = last;
 
-    /// <summary>Whether the log follows a snapshot that is not on the disk yet. Until it is, no change of the log can be written.</summary>
+    /// <summary>
+    /// Whether the log continues from a snapshot that has not been saved yet. No log change can be written until the snapshot is saved.
+    /// </summary>
     public bool NeedsSnapshot { get; private set; }
 
     /// <summary>Adds the changes of a request.</summary>
@@ -41,8 +44,8 @@ internal sealed class PendingLog(LogIndex last, bool hasEntryKinds)
             Batch.Add(request);
     }
 
-    /// <summary>Returns the changes for a batch, which are empty while <see cref="NeedsSnapshot"/>.</summary>
-    /// <param name="isCheckpoint">Whether the batch publishes a snapshot, and therefore contains the whole log after it.</param>
+    /// <summary>Takes the buffered changes for writing. The result is empty while <see cref="NeedsSnapshot"/> is true.</summary>
+    /// <param name="isCheckpoint">Whether this write also publishes a snapshot, together with all entries after the snapshot.</param>
     public JournalBatch BeginBatch(bool isCheckpoint)
     {
         (Batch, _spare) = (_spare, Batch);
@@ -60,10 +63,10 @@ internal sealed class PendingLog(LogIndex last, bool hasEntryKinds)
     }
 
     /// <summary>
-    /// The journal was opened again after a failed batch, which may or may not have reached the disk. Writes everything after
-    /// <see cref="Durable"/> again, or asks for a snapshot if those entries have been pruned.
+    /// Recovers from a failed batch, which may or may not have reached the disk. Buffers all entries after <see cref="Durable"/> again, or
+    /// requests a snapshot if those entries have been pruned.
     /// </summary>
-    /// <param name="onDisk">The entries that the journal has.</param>
+    /// <param name="onDisk">The range of entries in the reopened journal.</param>
     /// <param name="log">The log in memory.</param>
     public void Resume(LogRange onDisk, ILogStore log)
     {

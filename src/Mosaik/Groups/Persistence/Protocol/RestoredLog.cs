@@ -10,7 +10,7 @@ internal sealed class RestoredLog : IJournalReader
     private readonly ILogStore _log;
     private (string File, long Offset) _body;
 
-    /// <param name="log">Receives the entries, or only their places if it is a <see cref="StoredLog"/>.</param>
+    /// <param name="log">Receives the entries. A <see cref="StoredLog"/> receives only their file offsets.</param>
     /// <param name="state">The snapshot that replay starts from, or null.</param>
     public RestoredLog(ILogStore log, StoredSnapshot? state)
     {
@@ -30,7 +30,7 @@ internal sealed class RestoredLog : IJournalReader
     /// <summary>The total size of the entries that were read.</summary>
     public long EntryBytes { get; private set; }
 
-    /// <summary>In Majority, no later entry is a configuration entry.</summary>
+    /// <summary>An upper bound for the index of the last configuration entry. Meaningful only in Majority mode.</summary>
     public LogIndex LastConfigBound { get; private set; }
 
     /// <summary>Whether nothing was ever written.</summary>
@@ -39,7 +39,7 @@ internal sealed class RestoredLog : IJournalReader
     /// <summary>Applies the term, vote and commit index of a batch header. The last header wins.</summary>
     public void ApplyHeader(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, Committed = batch.Committed };
 
-    /// <summary>Replays the body of a batch, given its place on the disk. Returns false if this version does not know its format.</summary>
+    /// <summary>Replays the body of the batch at the given file offset. Returns false if the record format is unknown.</summary>
     public bool TryRead(ReadOnlySpan<byte> body, string file, long offset)
     {
         _body = (file, offset);
@@ -66,12 +66,13 @@ internal sealed class RestoredLog : IJournalReader
     /// <inheritdoc/>
     public void StartAfterSnapshot(LogCursor cursor)
     {
-        // A replay from an older snapshot has this entry. If it is missing, the newer snapshot came from another member and cannot be rebuilt.
+        // If replay fell back to an older snapshot, it normally has reached the newer snapshot's last entry by now. If that entry is
+        // missing, the newer snapshot came from another member and cannot be rebuilt from the local log.
         if (_log.TermAt(cursor.Index) != cursor.Term)
             throw new JournalDamagedException($"the snapshot at entry {cursor.Index} cannot be read");
         _log.Truncate(cursor.Index.Next);
 
-        // The first batch after a snapshot repeats the rest of the hard state, so earlier values are dropped.
+        // Reset the hard state fields that are not in the batch header. The first batch after a snapshot records them again.
         HardState = HardState.Empty with { Term = HardState.Term, Vote = HardState.Vote, Committed = HardState.Committed };
     }
 

@@ -6,14 +6,14 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// Turns the journal of an <see cref="Safety.Available"/> group into the first journal of the same group with a quorum
-/// (docs/protocol/definitions.md#from-available-to-majority). The source is left as it is.
+/// Converts the journal of an <see cref="Safety.Available"/> group (the seed) into the initial journal of the corresponding Majority group
+/// (docs/protocol/definitions.md#from-available-to-majority). The source journal is kept.
 /// </summary>
 internal static class SeedConversion
 {
     private const int BytesPerBatch = 4 << 20;
 
-    /// <summary>Verifies the source.</summary>
+    /// <summary>Reads and verifies the source journal.</summary>
     /// <exception cref="IOException">The directory is damaged, or a later release has written it.</exception>
     public static (ILogStore Log, RestoredLog Restored) Read(IDisk source, GroupId group, RandomSource random)
     {
@@ -24,8 +24,9 @@ internal static class SeedConversion
     }
 
     /// <summary>
-    /// Replaces the journal of the target. This node is its only voter afterwards, as after a recovery, and adds the others. The caller
-    /// writes the file <c>group</c> last: without that file the target does not count, and an interrupted conversion starts over.
+    /// Writes the converted journal to <paramref name="target"/>, replacing its content. This node becomes the only voter, as after a
+    /// recovery, and adds other voters later. The caller must then write the metadata file <c>group</c>, which marks the conversion as
+    /// complete. If that file is missing, the conversion starts over.
     /// </summary>
     public static void Write(
         (ILogStore Log, RestoredLog Restored) source, IDisk target, GroupId group, PeerId self, RandomSource random, SegmentSizes sizes)
@@ -58,7 +59,7 @@ internal static class SeedConversion
         GroupFolder.Recover(files, source.Log.Last.Index, term, self);
     }
 
-    /// <summary>Deletes every file of a directory that holds no data.</summary>
+    /// <summary>Deletes all files in the target directory. The directory must not contain data that is still needed.</summary>
     public static void Clear(IDisk target)
     {
         target.Delete(GroupFile.FileName);

@@ -36,7 +36,7 @@ internal readonly record struct SegmentHeader(
     }
 
     /// <summary>Returns false if the block is corrupted or is not a segment header.</summary>
-    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    /// <exception cref="JournalFormatException">The header was written by a newer release.</exception>
     public static bool TryRead(ReadOnlySpan<byte> block, out SegmentHeader header)
     {
         header = default;

@@ -10,7 +10,7 @@ internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header
     /// <summary>The offset at which the next batch starts, if there is one.</summary>
     public long Position { get; private set; } = JournalBlock.Size;
 
-    /// <summary>The number that the next batch has.</summary>
+    /// <summary>The expected number of the next batch.</summary>
     public ulong Expected { get; private set; } = header.FirstBatch;
 
     /// <summary>Reads the next batch. Returns false if no valid batch with the expected number follows.</summary>
@@ -30,16 +30,16 @@ internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header
     }
 
     /// <summary>
-    /// After the last batch was read: whether the file is shorter than when it was created. A crash cannot cause that, because a segment has its
-    /// final length before it is renamed into place, and a batch is written only where it fits.
+    /// Whether the file is shorter than when it was created. Call this method after reading the last batch. A crash cannot cause
+    /// truncation, because a segment has its final length before it is renamed into place, and batches never extend the file.
     /// </summary>
     public readonly bool IsTruncated() => header.Length > 0
         ? _bytes.Length < header.Length
         : _bytes.Length % JournalBlock.Size != 0 || BatchHeader.Overruns(_bytes[(int)Position..], header.Salt, Expected);
 
     /// <summary>
-    /// Whether a valid batch exists after the position where reading has stopped. A batch is written only after the previous one was fsynced, so the
-    /// unreadable batch was durable once: it is corruption, and not a torn write.
+    /// Whether a valid batch exists after the position where reading stopped. If so, the unreadable batch is corrupted and is not a torn
+    /// write, because a batch is written only after the previous batch was fsynced.
     /// </summary>
     public readonly bool HasLaterBatch()
     {

@@ -9,8 +9,12 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// <param name="Group">The group's id.</param>
 /// <param name="Cursor">The last entry that the snapshot includes.</param>
 /// <param name="FirstBatch">The number of the first batch after the snapshot. That batch starts a segment.</param>
-/// <param name="ConfigIndex">In Majority, the index of the configuration entry that is the first piece, or 0 if there is none.</param>
-/// <param name="IsEntries">Whether the pieces are all log entries up to the cursor, instead of the state machine's data.</param>
+/// <param name="ConfigIndex">
+/// In Majority mode, the log index of the configuration entry stored in the snapshot's first chunk, or 0 if there is none.
+/// </param>
+/// <param name="IsEntries">
+/// Whether the snapshot contains the log entries up to <paramref name="Cursor"/> instead of the state machine's data.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, ulong FirstBatch, LogIndex ConfigIndex, bool IsEntries)
 {
@@ -34,7 +38,7 @@ internal readonly record struct SnapshotHeader(GroupId Group, LogCursor Cursor, 
     }
 
     /// <summary>Returns false if the block is corrupted or is not a snapshot header.</summary>
-    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    /// <exception cref="JournalFormatException">The header was written by a newer release.</exception>
     public static bool TryRead(ReadOnlySpan<byte> block, out SnapshotHeader header)
     {
         header = default;

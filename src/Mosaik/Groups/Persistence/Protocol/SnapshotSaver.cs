@@ -4,12 +4,12 @@ using Mosaik.Groups.Protocol.Sync;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// Saves one snapshot while the group continues. It takes pieces from the state machine on the group's loop, one job at a time, and collects
-/// the log that follows the snapshot.
+/// Saves one snapshot while the group keeps running. On the group's event loop, it reads the snapshot from the state machine in pieces
+/// (chunks), and creates one disk job at a time. It also collects the log entries that are appended meanwhile.
 /// </summary>
 /// <param name="point">The position of the snapshot.</param>
 /// <param name="pieces">The snapshot.</param>
-/// <param name="suffix">The log that follows the snapshot so far.</param>
+/// <param name="suffix">The log entries that already follow the snapshot.</param>
 internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces, JournalBatch suffix)
 {
     private const int BytesPerJob = 1 << 20;
@@ -25,7 +25,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
     /// <summary>The first batch of the segment that will follow the snapshot.</summary>
     public JournalBatch Suffix => suffix;
 
-    /// <summary>The error because of which the snapshot was abandoned, if any.</summary>
+    /// <summary>The error that caused the snapshot to be abandoned, if any.</summary>
     public Exception? Error { get; private set; }
 
     /// <summary>Whether entries that the snapshot covers have been removed from the log.</summary>
@@ -55,7 +55,7 @@ internal sealed class SnapshotSaver(SnapshotPoint point, ISnapshotReader pieces,
         ReleasePieces();
     }
 
-    /// <summary>The next job, or null while one is running and when nothing is left to do.</summary>
+    /// <summary>Returns the next job, or null if a job is still running or no work remains.</summary>
     public JournalJob? NextJob()
     {
         if (_isJobRunning || IsComplete || IsDiscarded)

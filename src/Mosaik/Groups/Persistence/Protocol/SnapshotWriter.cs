@@ -19,7 +19,7 @@ internal sealed class SnapshotWriter : IDisposable
     // Below the threshold of the large object heap, so that saving a small snapshot does not cause a full garbage collection.
     private const int BufferLength = 64 * 1024;
 
-    // One fsync of a whole large snapshot would occupy the disk, and delay the fsyncs of the log for as long.
+    // Large snapshots are fsynced incrementally, because a single large fsync would keep the disk busy and delay the log's fsyncs.
     private const int MaxUnflushedBytes = 8 << 20;
 
     private readonly IDiskFile _file;

@@ -1,4 +1,7 @@
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The directory is marked as a stale restore: at an earlier start, other members reported that it lacks data that it once had.</summary>
+/// <summary>
+/// Thrown when a directory is marked as an outdated copy. At an earlier startup, peers reported that this member had lost data that it had
+/// previously persisted.
+/// </summary>
 internal sealed class StaleRestoreException() : IOException("Other members reported this at an earlier startup.");

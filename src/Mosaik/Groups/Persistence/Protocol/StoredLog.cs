@@ -5,8 +5,8 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Persistence.Protocol;
 
 /// <summary>
-/// The log of a journal that was just opened. It records only where runs of entries are, and reads them on demand, because the log can be as
-/// large as the state. It is valid until the journal's next checkpoint.
+/// A view of the log in a newly opened journal. The log can be as large as the state, so this class stores only the file ranges of runs
+/// (sequences of adjacent entries), and reads entries on demand. The view is valid until the journal publishes its next snapshot.
 /// </summary>
 internal sealed class StoredLog(IDisk disk) : ILogStore
 {
@@ -24,12 +24,13 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
 
     public LogCursor Last { get; private set; }
 
-    /// <summary>Appends an entry, given its bytes with their length prefix and their place on the disk.</summary>
+    /// <summary>Registers the next entry, given its length-prefixed bytes and their file offset.</summary>
     public void Add(Term term, ReadOnlySpan<byte> encoded, string file, long offset)
     {
         Last = new LogCursor(term, Last.Index.Next);
 
-        // Only the entries of one record are adjacent, so they have the same term and no truncation between them.
+        // Entries are adjacent in the file only if they belong to the same journal record. All entries of a run therefore have the same
+        // term, and no truncation lies between them.
         if (_runs is not [.., { Range: { Length: < RunBytes } last }] || last.End != offset || last.Name != file)
             _runs.Add(new Run(Last.Index.Value, term, last = new FileRange(file, offset, 0, 0)));
         _runs[^1] = _runs[^1] with { Range = last with { Length = last.Length + encoded.Length, Checksum = Chain(last.Checksum, encoded) } };
@@ -79,7 +80,7 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
     {
         if (range.Name != _buffered.Name || range.Offset < _buffered.Offset || range.End > _buffered.End)
         {
-            // An aligned window serves readers in both directions.
+            // Align the read-ahead window, so that both forward and backward scans benefit from it.
             using var file = disk.OpenFile(range.Name);
             var start = range.Offset / ReadAheadBytes * ReadAheadBytes;
             var length = (int)(Math.Max(range.End, Math.Min(file.Length, start + ReadAheadBytes)) - start);
@@ -102,6 +103,9 @@ internal sealed class StoredLog(IDisk disk) : ILogStore
         return entries;
     }
 
-    /// <summary>Adjacent entries. The next run overrides those that were truncated.</summary>
+    /// <summary>
+    /// A sequence of entries that are adjacent in a file. After a truncation, runs can overlap in their indexes, and the later run takes
+    /// precedence.
+    /// </summary>
     private readonly record struct Run(ulong First, Term Term, FileRange Range);
 }

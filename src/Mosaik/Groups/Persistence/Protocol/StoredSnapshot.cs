@@ -11,7 +11,7 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
 
     public SnapshotHeader Header => header;
 
-    /// <summary>Where the pieces are.</summary>
+    /// <summary>The location of each piece (chunk) of the snapshot in the file.</summary>
     public IReadOnlyList<FileRange> Ranges => _ranges;
 
     public long Bytes => _ranges.Sum(static range => (long)range.Length);
@@ -33,11 +33,11 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
         }
     }
 
-    /// <summary>The pieces after the configuration entry, which belong to the state machine.</summary>
+    /// <summary>The pieces that contain the state machine's data. The leading configuration entry, if any, is skipped.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> MachinePieces => Pieces.Skip(header.ConfigIndex.IsZero ? 0 : 1);
 
     /// <summary>Verifies a snapshot file. Returns null if any part of it is corrupted.</summary>
-    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    /// <exception cref="JournalFormatException">The file was written by a newer release.</exception>
     public static StoredSnapshot? Read(IDisk disk, string name)
     {
         using var file = disk.OpenFile(name);
@@ -48,7 +48,7 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
 
     private bool TryScan(IDiskFile file)
     {
-        // A corrupted length must not decide how much is allocated.
+        // Hash through a fixed-size buffer, so that a corrupted length field cannot cause a huge allocation.
         var (end, hash) = (file.Length, new XxHash3());
         Span<byte> buffer = new byte[Math.Min(end, 64 * 1024)];
         Span<byte> head = stackalloc byte[SnapshotWriter.PiecePrefixBytes];
@@ -77,12 +77,12 @@ internal sealed class StoredSnapshot(IDisk disk, string name, SnapshotHeader hea
     }
 }
 
-/// <summary>Verified bytes of a file that will be read again.</summary>
+/// <summary>The location and checksum of bytes that were verified once and will be read again later.</summary>
 internal readonly record struct FileRange(string Name, long Offset, int Length, ulong Checksum)
 {
     public long End => Offset + Length;
 
-    /// <summary>Checks the result of the second read.</summary>
+    /// <summary>Throws if the checksum of the reread bytes differs from the original checksum.</summary>
     public void Verify(ulong checksum)
     {
         if (checksum != Checksum)

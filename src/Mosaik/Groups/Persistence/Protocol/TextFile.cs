@@ -34,7 +34,7 @@ internal static class TextFile
     }
 
     /// <summary>Returns the values of a file, or null if the file does not exist.</summary>
-    /// <exception cref="JournalFormatException">A later version has written it.</exception>
+    /// <exception cref="JournalFormatException">The file was written by a newer release.</exception>
     /// <exception cref="IOException">A required line is missing.</exception>
     public static Dictionary<string, string>? Read(IDisk disk, string name, params ReadOnlySpan<string> required)
     {

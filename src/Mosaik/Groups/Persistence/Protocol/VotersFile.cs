@@ -5,7 +5,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Persistence.Protocol;
 
-/// <summary>The optional text file <c>voters</c>, with one line per voter: peer id and incarnation in hex, <c>disk</c> or <c>memory</c>, and name.</summary>
+/// <summary>
+/// Reads and formats the optional text file <c>voters</c>. Each line describes one voter: the peer id and incarnation in hex, the storage
+/// type (<c>disk</c> or <c>memory</c>), and the node name.
+/// </summary>
 internal static class VotersFile
 {
     public const string FileName = "voters";
@@ -15,7 +18,9 @@ internal static class VotersFile
         where voter.HasDisk is not null
         select $"{Convert.ToHexStringLower(voter.Member.PeerId.AsSpan())}{voter.Member.Incarnation} {(voter.HasDisk == true ? "disk" : "memory")} {voter.Name}\n");
 
-    /// <summary>Reads the file. The voter of a corrupted line is unknown until this node meets it again.</summary>
+    /// <summary>
+    /// Reads the file. Corrupted lines are skipped, and their information is relearned when this node next connects to the voter.
+    /// </summary>
     public static IReadOnlyList<VoterRecord> Read(IDisk disk) =>
         [.. (TextFile.ReadText(disk, FileName) ?? "").Split('\n').Select(Parse).OfType<VoterRecord>().DistinctBy(static voter => voter.Member)];
 

@@ -13,6 +13,6 @@ internal abstract record BondEffect(PeerId Peer)
     /// <summary>Abort a connection attempt that is no longer needed.</summary>
     internal sealed record AbortDial(PeerId Peer, long Dial, CloseCode Code) : BondEffect(Peer);
 
-    /// <summary>Close a bond that another bond has replaced.</summary>
+    /// <summary>Close a bond (the connection to another member) that a newer connection has replaced.</summary>
     internal sealed record CloseBond(PeerId Peer, long Bond, CloseCode Code) : BondEffect(Peer);
 }

@@ -11,13 +11,19 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// The extension block that .NET nodes append to both handshake messages. Rust nodes ignore trailing bytes. A bond is extended if both ends
-/// have sent the block (docs/protocol/groups.md#extension-block).
+/// The extension block that .NET nodes append to both handshake messages of a bond (a connection between two members). Rust nodes ignore
+/// these trailing bytes. The .NET protocol extensions are enabled only if both sides send the block
+/// (docs/protocol/groups.md#extension-block).
 /// </summary>
-/// <remarks><c>"MNX1" ‖ version ‖ capabilities ‖ blob(TLV*)</c>. Unknown types and capabilities are skipped.</remarks>
+/// <remarks>
+/// The format is <c>"MNX1" ‖ version ‖ capabilities ‖ blob(TLV*)</c>, where TLV is a type-length-value field. Unknown types and
+/// capabilities are ignored.
+/// </remarks>
 /// <param name="Capabilities">A bit mask of the capability constants below.</param>
 /// <param name="Role">The sender's role, in safety modes with a quorum.</param>
-/// <param name="Incarnation">The sender's incarnation, or null if it was not sent.</param>
+/// <param name="Incarnation">
+/// The sender's incarnation id, which changes when the sender restarts without its state; null if it was not sent.
+/// </param>
 internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarnation? Incarnation)
 {
     /// <summary>The sender understands trailing TLVs. This bit is always set.</summary>
@@ -26,22 +32,27 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     /// <summary>The sender supports bootstrapping with more voters than the configured number.</summary>
     public const ulong SupportsBootstrapQuorum = 2;
 
-    /// <summary>The sender has seen no term of the group.</summary>
+    /// <summary>The sender is new: it has not yet observed any Raft term in this group.</summary>
     public const ulong IsNew = 4;
 
     /// <summary>The sender is new, and bootstraps the group as soon as all known members are bonded.</summary>
     public const ulong IsEager = 8;
 
-    /// <summary>On a shared connection, the sender uses shared heartbeats (pulses) instead of pings, and lets idle groups quiesce.</summary>
+    /// <summary>
+    /// When several groups share a connection, the sender uses one heartbeat (a pulse) for all of them, and lets idle groups stop sending
+    /// messages.
+    /// </summary>
     public const ulong Pulses = 16;
 
-    /// <summary>The sender announces its departure and, as a leader, releases members that leave.</summary>
+    /// <summary>
+    /// The sender notifies its peers before it leaves. As the leader, it also tells a departing member when that member may disconnect.
+    /// </summary>
     public const ulong AnnouncesDeparture = 32;
 
     /// <summary>The sender understands the pre-vote messages.</summary>
     public const ulong PreVote = 64;
 
-    /// <summary>The sender applies the quorum rules of a reduced voter set.</summary>
+    /// <summary>The sender supports the quorum rules for a voter set that is temporarily smaller than its configured size.</summary>
     public const ulong Reduction = 128;
 
     private const uint Version = 1;
@@ -57,19 +68,23 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     private const int MaxZoneBytes = 256;
     private const int InitialTlvBytes = (2 * (16 + Groups.Incarnation.Length)) + 16 + MaxZoneBytes;
 
-    /// <summary>A random id of this start. Only members with a disk send it, because their incarnation survives restarts.</summary>
+    /// <summary>
+    /// A random id that changes at every startup. Only members with a data directory send it, because their incarnation survives restarts.
+    /// </summary>
     public Incarnation? StartId { get; init; }
 
     /// <summary>The sender's voter count and zone.</summary>
     public MemberProfile Profile { get; init; }
 
-    /// <summary>The sender's types; null if it does not describe them.</summary>
+    /// <summary>The schema of the sender's serialized types, or null if it was not sent.</summary>
     public LayoutClaim? Layouts { get; init; }
 
-    /// <summary>The sender's history; null in Available, and from releases without histories.</summary>
+    /// <summary>
+    /// Identifies the bootstrap, restore or recovery that started the sender's log. Null in Available mode and from earlier releases.
+    /// </summary>
     public HistoryClaim? History { get; init; }
 
-    /// <summary>Distinguishes the sender's process from its predecessor.</summary>
+    /// <summary>An id that changes whenever the sender restarts, with or without a data directory.</summary>
     public Incarnation? Process => StartId ?? Incarnation;
 
     /// <summary>The flags that the Raft core needs.</summary>
@@ -115,7 +130,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     }
 
     /// <summary>
-    /// Reads the bytes that follow a handshake message. The extension is null if they are absent or are not an extension block.
+    /// Parses the bytes that follow a handshake message. Sets <paramref name="extension"/> to null if there is no extension block.
     /// </summary>
     /// <returns>False if the block is truncated, repeats a TLV type or has an invalid value.</returns>
     public static bool TryRead(ref PostcardReader reader, out BondExtension? extension)

@@ -6,18 +6,21 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// Encodes and decodes the two messages that establish a bond: the request Start and the response End (docs/protocol/groups.md#handshake).
+/// Encodes and decodes the handshake of a bond, which is the authenticated connection between two members. The request is named Start, and
+/// the response is named End (docs/protocol/groups.md#handshake).
 /// </summary>
 /// <remarks>
-/// <c>Start = network ‖ group ‖ proof ‖ entries [‖ extension]</c>, <c>End = proof ‖ entries [‖ extension]</c>. The entries are the peer
-/// entries of the sender's bonded members. This class only parses them; the caller must verify them.
+/// <c>Start = network ‖ group ‖ proof ‖ entries [‖ extension]</c>, <c>End = proof ‖ entries [‖ extension]</c>. The entries are the signed
+/// peer entries of the members that the sender is connected to. This class only parses the entries; the caller must verify them.
 /// </remarks>
 internal static class BondHandshake
 {
     /// <summary>The limit for peer entries in one message. Further entries are ignored.</summary>
     public const int MaxEntries = 10_000;
 
-    /// <summary>The size of a signed peer entry with an empty protocol, empty sets and one-byte varints.</summary>
+    /// <summary>
+    /// The smallest possible size of a signed peer entry: its protocol string and all sets are empty, and all varints have one byte.
+    /// </summary>
     private const int MinimumEntrySize = 1 + UniqueId.Length + 2 + PeerId.Length + 5 + Signature.Length;
 
     /// <summary>Encodes the initiator's message.</summary>

@@ -2,7 +2,10 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>The message tags of a bond, and its constant frames (docs/protocol/groups.md#messages-of-a-bond).</summary>
+/// <summary>
+/// The message tags and the constant frames that are sent on a bond, the connection between two members
+/// (docs/protocol/groups.md#messages-of-a-bond).
+/// </summary>
 internal static class BondMessage
 {
     public const byte Ping = 0;
@@ -18,13 +21,15 @@ internal static class BondMessage
     /// <summary>Acknowledges that parts of a large message are arriving. Peers that do not support it see an ordinary Pong.</summary>
     public static ReadOnlySpan<byte> Receipt => [Pong, 1];
 
-    /// <summary>The shared heartbeat: an unsolicited Pong that also confirms that the sender receives the peer's messages.</summary>
+    /// <summary>
+    /// The heartbeat that all groups on a connection share. It is an unsolicited Pong that also confirms receipt of the peer's messages.
+    /// </summary>
     public static ReadOnlySpan<byte> Pulse => [Pong, 2];
 
-    /// <summary>The shared heartbeat of a node that has missed the peer's last heartbeat.</summary>
+    /// <summary>The variant of <see cref="Pulse"/> that a node sends if it has not received the peer's last heartbeat.</summary>
     public static ReadOnlySpan<byte> PulseWithoutAck => [Pong, 3];
 
-    // The initial reference of these frames is never released, so they never return to the pool.
+    // These frames are reference-counted. Their initial reference is never released, so they are never returned to the pool.
     public static SharedFrame PingFrame { get; } = OfTag(Ping);
 
     public static SharedFrame PongFrame { get; } = OfTag(Pong);

@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// The proof that one end of a connection holds the group's key (docs/protocol/groups.md#handshake): bound to the
-/// connection by the TLS exporter and to the prover by its id, so that it can neither be replayed nor reflected.
+/// Computes and verifies the proof that a node knows the group key (docs/protocol/groups.md#handshake). The proof includes the TLS exporter
+/// value, so it cannot be replayed on another connection. It also includes the prover's id, so it cannot be reflected back to the prover.
 /// </summary>
 internal static class BondProof
 {

@@ -7,15 +7,17 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// Decides when to dial each peer, and which of two connections between the same nodes to keep (docs/protocol/groups.md#connecting).
+/// Manages a group's bonds (authenticated connections to other members): decides when to dial each peer, and which of two connections
+/// between the same nodes to keep (docs/protocol/groups.md#connecting).
 /// </summary>
 /// <remarks>
 /// <para>Both sides may dial, with at most one dial in flight per peer. The node with the larger id first waits 100–250 ms. After a failed
-/// dial or a lost bond, the backoff starts at 500 ms and doubles up to 30 s, with ±20% jitter. It is reset when the peer entry changes or a
-/// bond has lasted 10 s.</para> <para>The connection initiated by the smaller id wins, or the older one if both have the same initiator. An
-/// existing bond is replaced only if the peer proves the group key, and either has restarted or has missed a heartbeat.</para> <para>The
-/// driver reports membership changes with <see cref="SetTarget"/>, reports the outcomes of dials and bonds, and calls <see cref="Advance"/>
-/// at <see cref="NextDeadline"/>. After each input it calls <see cref="TakeEffects"/>.</para>
+/// dial or a lost bond, the backoff starts at 500 ms and doubles up to 30 s, with ±20% jitter. The backoff is reset when the peer entry
+/// changes or a bond has lasted 10 s.</para> <para>Of two competing connections, the one initiated by the node with the smaller id is kept.
+/// If the same node initiated both, the older connection is kept. An existing bond is replaced only if the peer proves that it knows the
+/// group key, and has either restarted or missed a heartbeat.</para> <para>The driver reports membership changes with
+/// <see cref="SetTarget"/>, reports the outcomes of dials and bonds, and calls <see cref="Advance"/> at <see cref="NextDeadline"/>. After
+/// each input it calls <see cref="TakeEffects"/>.</para>
 /// </remarks>
 internal sealed class BondTableCore(PeerId self, RandomSource random)
 {
@@ -111,8 +113,8 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     }
 
     /// <summary>
-    /// Records that a dial is about to send its HandshakeStart or, if <paramref name="sent"/> is false, to retry. Returns false if the dial
-    /// is obsolete.
+    /// Records that a dial is about to send its handshake request. Pass false for <paramref name="sent"/> to clear that state before a
+    /// retry. Returns false if the dial is obsolete.
     /// </summary>
     public bool OnStartSent(PeerId peer, long dial, bool sent = true)
     {
@@ -124,7 +126,9 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
 
     /// <summary>Decides how to handle an incoming HandshakeStart, without changing any state.</summary>
     /// <param name="peer">The initiator.</param>
-    /// <param name="incarnation">Its incarnation, or null if it does not support the .NET extensions.</param>
+    /// <param name="incarnation">
+    /// The initiator's incarnation id, which reveals a restart; null if the initiator does not support the .NET extensions.
+    /// </param>
     /// <param name="hasMissedHeartbeat">Whether the existing bond, if any, has missed a heartbeat.</param>
     public InboundVerdict CheckInbound(PeerId peer, Incarnation? incarnation, bool hasMissedHeartbeat)
     {
@@ -139,7 +143,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         };
     }
 
-    /// <summary>Makes a validated incoming connection the bond, and closes any competing bond or dial.</summary>
+    /// <summary>Registers a validated incoming connection as the peer's bond, and closes any competing bond or dial.</summary>
     public void AcceptInbound(PeerId peer, long bond, Incarnation? incarnation, TimeSpan now)
     {
         if (!_peers.TryGetValue(peer, out var known))
@@ -292,10 +296,10 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
 
         public DialPhase Phase { get; set; }
 
-        /// <summary>The end of a delay or back-off.</summary>
+        /// <summary>The time at which the current delay or backoff expires.</summary>
         public TimeSpan Until { get; set; }
 
-        /// <summary>The last back-off; zero at first and after a reset.</summary>
+        /// <summary>The duration of the last backoff. It is zero initially and after a reset.</summary>
         public TimeSpan Backoff { get; set; }
 
         public long Dial { get; set; }

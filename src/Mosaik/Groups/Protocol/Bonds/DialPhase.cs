@@ -13,6 +13,6 @@ internal enum DialPhase
 
     Bonded,
 
-    /// <summary>A retry is scheduled after a failed dial or a lost bond.</summary>
+    /// <summary>A retry is scheduled after a failed dial or a lost connection.</summary>
     Backoff,
 }

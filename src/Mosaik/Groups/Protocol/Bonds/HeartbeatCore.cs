@@ -3,12 +3,16 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>Decides when a bond sends a ping, and when its peer has timed out (docs/protocol/groups.md#heartbeat).</summary>
+/// <summary>
+/// Decides when to send a ping on a bond (a connection between two members), and when the peer has timed out
+/// (docs/protocol/groups.md#heartbeat).
+/// </summary>
 /// <remarks>
 /// <para>The first tick is immediate. After each tick, and after receiving data, the next tick is due in one interval minus random jitter.
-/// Received data never postpones a tick beyond one interval after the last write, because a peer that sends a large message would otherwise
-/// hear nothing.</para> <para>A tick counts a missed heartbeat if nothing was received within the interval plus jitter. At the limit, the
-/// bond times out. A tick sends a ping if the send queue is empty, unless Raft heartbeats and their responses already show liveness.</para>
+/// However, incoming data never delays the tick to more than one interval after this node last sent data. Otherwise a peer that is sending
+/// a large message would receive no heartbeats.</para> <para>A tick counts a missed heartbeat if nothing was received within the interval
+/// plus jitter. After the maximum number of missed heartbeats, the bond times out. A tick sends a ping if the send queue is empty, unless
+/// Raft heartbeats and their responses already prove liveness.</para>
 /// </remarks>
 internal sealed class HeartbeatCore
 {
@@ -50,7 +54,8 @@ internal sealed class HeartbeatCore
     /// <param name="lastSent">When data was last written.</param>
     /// <param name="isIdle">Whether the send queue is empty.</param>
     /// <param name="hasRaftTraffic">
-    /// Whether the last received message was a Raft message on an extended bond, so that another is expected within an interval.
+    /// Whether the last received message was a Raft message from a peer with the .NET extensions. If so, another message is expected within
+    /// one interval.
     /// </param>
     public Action Tick(TimeSpan now, TimeSpan lastReceived, TimeSpan lastSent, bool isIdle, bool hasRaftTraffic = false)
     {
@@ -75,7 +80,8 @@ internal sealed class HeartbeatCore
     }
 
     /// <summary>
-    /// Returns whether the peer has timed out. Bonds with a shared heartbeat call it once per interval, instead of <see cref="Tick"/>.
+    /// Returns whether the peer has timed out. When several groups share one heartbeat, this method is called once per interval instead of
+    /// <see cref="Tick"/>.
     /// </summary>
     public bool CheckTimeout(TimeSpan now, TimeSpan lastReceived)
     {

@@ -4,8 +4,8 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>A received Raft message without its bond tag, which a bond's reader passes to the group's driver.</summary>
-/// <remarks>A message gets a dedicated array if the Raft core retains slices of it. All others use a pooled buffer.</remarks>
+/// <summary>A received Raft message with its leading tag byte removed. The connection's receive loop passes it to the group's driver.</summary>
+/// <remarks>A message is copied into a dedicated array if the Raft core will retain slices of it, and into a pooled buffer otherwise.</remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct InboundMessage
 {
@@ -32,7 +32,7 @@ internal readonly struct InboundMessage
         return new InboundMessage(buffer, message.Length, isPooled: true);
     }
 
-    /// <summary>Returns a pooled buffer, after the Raft core has handled the message.</summary>
+    /// <summary>Returns the buffer to the pool, if it is pooled. Call this method after the Raft core has handled the message.</summary>
     public void Release()
     {
         if (_isPooled)

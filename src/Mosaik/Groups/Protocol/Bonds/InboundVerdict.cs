@@ -1,14 +1,14 @@
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>How to handle an incoming HandshakeStart.</summary>
+/// <summary>How to handle an incoming request to establish a bond (the connection between two members of a group).</summary>
 internal enum InboundVerdict
 {
-    /// <summary>The connection may become the bond.</summary>
+    /// <summary>Accept the connection as the bond to this peer.</summary>
     Accept,
 
-    /// <summary>The connection may replace the existing bond, once the peer has proven the group key.</summary>
+    /// <summary>Replace the existing bond with this connection, once the peer has proven that it knows the group key.</summary>
     Replace,
 
-    /// <summary>Another connection takes precedence, so this one is closed with code 30429.</summary>
+    /// <summary>Close this connection with code 30429, because another connection to the peer takes precedence.</summary>
     AlreadyBonded,
 }

@@ -1,8 +1,8 @@
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// Throttles the progress reports for a message that is transferred in chunks (docs/protocol/groups.md#slow-links). A fast transfer gets no
-/// report, and a slow one gets a few per heartbeat interval.
+/// Throttles the progress reports for a message that is transferred in chunks (docs/protocol/groups.md#slow-links). A fast transfer
+/// produces no reports, and a slow transfer produces a few per heartbeat interval.
 /// </summary>
 internal sealed class MessageProgress(ConsensusOptions options)
 {
@@ -14,7 +14,7 @@ internal sealed class MessageProgress(ConsensusOptions options)
     /// <summary>Records a chunk that is not the last, and returns whether to report progress.</summary>
     public bool OnChunk(TimeSpan now)
     {
-        // After an idle period, waiting for the second chunk could exceed the election timeout.
+        // After an idle period, report the first chunk immediately. The election timeout could expire before the second chunk arrives.
         var endsSilence = _reportedAt is null && now - _completedAt >= options.HeartbeatInterval;
         var isDue = now - (_reportedAt ??= now) >= options.HeartbeatInterval / ReportsPerHeartbeat || endsSilence;
         if (isDue)
@@ -22,6 +22,6 @@ internal sealed class MessageProgress(ConsensusOptions options)
         return isDue;
     }
 
-    /// <summary>Records that the message is complete. Only a receiver passes the time.</summary>
+    /// <summary>Records that the message is complete. The receiving side passes the current time, and the sending side passes null.</summary>
     public void OnComplete(TimeSpan? receivedAt = null) => (_reportedAt, _completedAt) = (null, receivedAt);
 }

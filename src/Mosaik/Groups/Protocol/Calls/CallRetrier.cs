@@ -5,33 +5,34 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Groups.Protocol.Calls;
 
 /// <summary>
-/// Retries the commands and strong queries of this node across leader changes (docs/protocol/groups.md#writes-during-a-failover). It is pure,
-/// and needs no support from the state machine or from other members.
+/// Retries this node's commands and strong queries (leader reads) across leader changes (docs/protocol/groups.md#writes-during-a-failover).
+/// The class performs no I/O, and needs no support from the state machine or from other members.
 /// </summary>
 /// <remarks>
-/// <para>With <see cref="RetryPolicy.IfNotExecuted"/>, commands are submitted again only if they are provably not in the log. That also
-/// holds for a command that only sets a value: another client may have set a newer value in between. Commands keep their order: while one
-/// call waits, all later ones do, and such a call is not retried after a later one has been executed.</para> <para>The owner calls
-/// <see cref="Submit"/> instead of the core's, passes each completion to <see cref="TryComplete"/> or <see cref="TryRetry"/>, and calls
-/// <see cref="Advance"/> when <see cref="HasWork"/> is true and at <see cref="NextDeadline"/>. Calls that this class completes are added to
-/// the core's effects.</para>
+/// <para>A call is in doubt if the leader may or may not have appended it. With <see cref="RetryPolicy.IfNotExecuted"/>, such a call is
+/// resubmitted only if it is provably not in the log. This applies even to a command that only sets a value, because a retry could
+/// overwrite another client's newer value.</para> <para>Calls keep their order. While one call is waiting, all later calls wait too, and an
+/// IfNotExecuted call is not retried once a later call has been executed.</para> <para>The owner submits commands through
+/// <see cref="Submit"/> instead of directly to the Raft core, passes each completion to <see cref="TryComplete"/> or
+/// <see cref="TryRetry"/>, and calls <see cref="Advance"/> when <see cref="HasWork"/> is true and at <see cref="NextDeadline"/>. Calls that
+/// this class completes are added to the core's effects.</para>
 /// </remarks>
 /// <param name="core">The Raft core.</param>
-/// <param name="isCommitFinal">Whether a committed entry can never be rolled back, as in Majority.</param>
+/// <param name="isCommitFinal">Whether a committed entry can never be rolled back, as in Majority mode.</param>
 /// <param name="limit">The maximum number of commands and bytes to resubmit at a time.</param>
 internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Commands, long Bytes) limit)
 {
-    // Each check passes over all waiting calls. The longest interval bounds how long an abandoned call occupies the call queue.
+    // The minimum interval limits the cost of scanning all waiting calls. The maximum limits how long an abandoned call stays in the queue.
     private static readonly TimeSpan MinCheckInterval = TimeSpan.FromMilliseconds(50), MaxCheckInterval = TimeSpan.FromSeconds(1);
 
     private readonly List<RetriedCall> _commands = [], _queries = [];
     private RaftCore _core = core;
     private long _lastNumber;
 
-    // The number of the latest call that was executed, or may have been.
+    // The sequence number of the latest call that was or may have been executed.
     private long _lastExecuted;
 
-    // How many calls are in flight in the Raft core. All of them were submitted in one term.
+    // The number of calls in flight in the Raft core. All of them were submitted in the same term.
     private int _submitted;
     private Term _submittedIn;
     private int _inDoubt;
@@ -42,13 +43,16 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     /// <summary>When the waiting calls have to be checked for timeouts.</summary>
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
-    /// <summary>No timeout starts before this time.</summary>
+    /// <summary>The earliest time at which a call's timeout starts to run.</summary>
     public TimeSpan TimeoutsStartAt { get; set; }
 
     /// <summary>Whether waiting calls can be submitted again.</summary>
     public bool HasWork => CanResumeCommands || (_queries.Count > 0 && HasLeader);
 
-    /// <summary>Whether a call without a timeout waits for a leader, so that the calls after it must not wait for its place in the queue.</summary>
+    /// <summary>
+    /// Whether a call without a timeout is waiting for a leader. Such a call may never free its queue slot, so later calls must not block
+    /// on that slot.
+    /// </summary>
     public bool WaitsIndefinitely => _hasCallWithoutTimeout && (_core.Leader is null || _core.IsMinority);
 
     private bool HasLeader => _core.Online && !_core.HoldsCalls;
@@ -56,16 +60,17 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     private bool CanResumeCommands => _commands.Count > 0 && _submitted == 0 && HasLeader && HasAppliedEarlierTerms
         && (_inDoubt == 0 || IsSameLeaderAlive || _core.SurvivorsOf(_submittedIn) is not null);
 
-    // A deduplicated call that survived its leader is then known to be applied. Sent earlier, its retry could arrive after its id was evicted.
+    // Retries wait until all entries from earlier terms are applied, which reveals whether a deduplicated call survived the leader change.
+    // A retry sent sooner could be applied after the call's id was evicted from the deduplication table.
     private bool HasAppliedEarlierTerms => !isCommitFinal || _core.Committed.Term == _core.Term;
 
-    // The same leader may still append what it has received, so the outcome of in-doubt calls cannot be determined.
+    // Whether the leader that received the in-doubt calls is still active. It may yet append them, so their outcome cannot be determined.
     private bool IsSameLeaderAlive => _core.Term == _submittedIn && _core.LeaderHeardAt > _inDoubtSince;
 
-    /// <summary>Continues with a new core, after the previous one has failed all its calls.</summary>
+    /// <summary>Switches to a new Raft core. The previous core must already have failed all its calls.</summary>
     public void Attach(RaftCore next, RaftEffects effects)
     {
-        // The terms and indices of another history cannot determine the outcome of an in-doubt call.
+        // Fail the in-doubt calls. The new core may have an unrelated log, so their outcome can no longer be determined.
         foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.InDoubt))
             Complete(call, call.Failure, effects);
         _commands.RemoveAll(static call => call.Phase == RetryPhase.Ended);
@@ -82,7 +87,10 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             Send(call, now, effects);
     }
 
-    /// <summary>Handles the outcome of an attempt. Returns false if the call continues, so that its caller is not notified yet.</summary>
+    /// <summary>
+    /// Handles the outcome of an attempt. Returns false if the call was queued for a retry, in which case its caller must not be notified
+    /// yet.
+    /// </summary>
     public bool TryComplete(RetriedCall call, in CommandCompletion completion, TimeSpan now)
     {
         if (call.Phase == RetryPhase.Ended)
@@ -106,7 +114,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         return false;
     }
 
-    /// <summary>Queues a strong query that no leader has answered for a retry. Returns false if it has timed out or was canceled.</summary>
+    /// <summary>Queues an unanswered strong query for a retry. Returns false if the query has timed out or was canceled.</summary>
     public bool TryRetry(RetriedCall query, TimeSpan now)
     {
         if (now >= query.Deadline || query.IsAbandoned)
@@ -115,7 +123,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         return true;
     }
 
-    /// <summary>Submits the calls that can continue, and ends those that have timed out.</summary>
+    /// <summary>Resubmits the waiting calls if possible, and fails the calls that have timed out.</summary>
     public void Advance(TimeSpan now, RaftEffects effects)
     {
         if (NextDeadline == TimeSpan.MaxValue)
@@ -137,14 +145,16 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         Invariant.Holds(_submitted >= 0 && _inDoubt >= 0 && _inDoubt <= _commands.Count);
     }
 
-    // An abandoned call in doubt stays: if it ended as unknown, the calls before it could not be retried.
+    // An in-doubt call is kept even if its caller has abandoned it. Completing it with an unknown outcome would prevent retries of earlier
+    // calls.
     private static bool IsFutile(RetriedCall call) =>
         (call.IsAbandoned && call.Phase != RetryPhase.InDoubt)
         || call.Failure.Reason is OfflineReason.Diverged or OfflineReason.TooLarge or OfflineReason.UpgradePending;
 
     private void Send(RetriedCall call, TimeSpan now, RaftEffects effects)
     {
-        // This node's commit index says nothing about a leader with another history.
+        // Use the local commit index as a lower bound for the call's position only if it is reliable. In Available mode, the log of an
+        // offline member may have diverged from the leader's log.
         call.After = Math.Min(call.After, isCommitFinal || _core.Online ? _core.Committed.Index.Value : 0);
         call.Term = _core.Term;
         call.OnSubmitting();
@@ -176,7 +186,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         var (commands, bytes) = (0L, 0L);
         foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.Waiting))
         {
-            call.Rebuild(); // before the checks below, because the owner of an abandoned call may return its next batch
+            call.Rebuild(); // must run first, because rebuilding can refill an abandoned call with a new batch
             commands += call.Payload.Length;
             foreach (var command in call.Payload)
                 bytes += command.Length;
@@ -194,10 +204,13 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         _inDoubt = 0;
     }
 
-    /// <summary>Returns true if a call in doubt is provably not in the log. Otherwise the call ends, or waits in the core for its commit.</summary>
+    /// <summary>
+    /// Returns true if an in-doubt call is provably not in the log. Otherwise, completes the call or passes it to the core to await its
+    /// commit.
+    /// </summary>
     private bool IsLost(RetriedCall call, EntrySearch? survivors, RaftEffects effects)
     {
-        // The commands of a call are contiguous, so the last one proves that all are in the log, and the first one that none is.
+        // A call's commands are contiguous in the log. If the last command is present, all are. If the first command is absent, all are.
         if (call.Assigned is { } assigned && survivors?.IsAt(new LogCursor(call.Term, assigned.End), call.Payload[^1]) == true)
         {
             if (assigned.End <= _core.Committed.Index)
@@ -211,7 +224,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
             return false;
         }
 
-        // An equal entry may belong to another member, and be older than this call.
+        // Finding identical bytes in the log does not prove success, because they may be an older command from another member.
         if ((call.IsCumulative && !isCommitFinal) || survivors?.IsAbsent(new LogIndex(call.After), call.Payload[0]) != true)
         {
             Complete(call, call.Failure, effects);

@@ -3,10 +3,10 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Protocol.Calls;
 
 /// <summary>The state of one call in the <see cref="CallRetrier"/>.</summary>
-/// <param name="token">The call, as the Raft core knows it.</param>
-/// <param name="payload">Its commands, or its query.</param>
+/// <param name="token">The object that identifies the call to the Raft core.</param>
+/// <param name="payload">The call's serialized commands, or its serialized query.</param>
 /// <param name="calledAt">When the application made the call.</param>
-/// <param name="settings">How it is retried.</param>
+/// <param name="settings">The call's retry settings.</param>
 internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload, TimeSpan calledAt, RetrySettings settings)
 {
     private readonly TimeSpan _timeout = settings.Timeout;
@@ -22,13 +22,16 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
 
     public bool IsCumulative { get; } = settings.IsCumulative;
 
-    /// <summary>Whether it must not be submitted again, for example because its caller has canceled it.</summary>
+    /// <summary>Whether the call must not be resubmitted, for example because its caller has canceled it.</summary>
     public abstract bool IsAbandoned { get; }
 
-    /// <summary>Returns why the commands must not be submitted to the current members, or null. It is checked before each retry.</summary>
+    /// <summary>
+    /// A callback that runs before each retry. It returns null to allow the retry, or the reason why the current members cannot accept the
+    /// commands.
+    /// </summary>
     public Func<OfflineReason?>? Veto { get; set; }
 
-    /// <summary>Its position among the calls of this node.</summary>
+    /// <summary>The call's sequence number on this node.</summary>
     public long Number { get; set; }
 
     public RetryPhase Phase { get; set; }
@@ -36,10 +39,12 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// <summary>The failure to report if the call is not retried again.</summary>
     public CommandFailure Failure { get; set; } = new(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader);
 
-    /// <summary>Whether any attempt may have reached a log.</summary>
+    /// <summary>Whether any attempt may have been appended to a leader's log.</summary>
     public bool WasSent { get; set; }
 
-    /// <summary>No attempt is at or before this index. It is <see cref="ulong.MaxValue"/> before the first attempt.</summary>
+    /// <summary>
+    /// An exclusive lower bound for the log index of any attempt. The value is <see cref="ulong.MaxValue"/> before the first attempt.
+    /// </summary>
     public ulong After { get; set; } = ulong.MaxValue;
 
     /// <summary>The term of the last attempt.</summary>
@@ -48,15 +53,15 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// <summary>The indices that the leader has assigned to the last attempt, if it has reported them.</summary>
     public LogRange? Assigned { get; set; }
 
-    /// <summary>When it stops waiting for a leader.</summary>
+    /// <summary>The time at which the call stops waiting for a leader and fails.</summary>
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
-    /// <summary>Drops the payload of a call that has ended.</summary>
+    /// <summary>Releases the payload of a completed call.</summary>
     public void Release() => _payload = [];
 
     public void Rebuild() => _payload = _rebuild?.Invoke() ?? _payload;
 
-    /// <summary>Is called before each attempt.</summary>
+    /// <summary>Called before each attempt.</summary>
     public virtual void OnSubmitting()
     {
     }
@@ -71,7 +76,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
         _hasDeadline = true;
     }
 
-    /// <summary>Makes the timeout start no earlier than a time.</summary>
+    /// <summary>Extends the deadline if necessary, so that the timeout starts no earlier than <paramref name="start"/>.</summary>
     public void Postpone(TimeSpan start)
     {
         if (Deadline != TimeSpan.MaxValue && Deadline - _timeout < start)
@@ -88,7 +93,7 @@ internal enum RetryPhase : byte
     /// <summary>The call is in flight in the Raft core.</summary>
     Submitted,
 
-    /// <summary>The leader has failed, and may have appended the call.</summary>
+    /// <summary>The leader failed, and it is unknown whether it appended the call's commands.</summary>
     InDoubt,
 
     /// <summary>The call's outcome is final.</summary>

@@ -2,20 +2,24 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Calls;
 
-/// <summary>How a call is retried.</summary>
-/// <param name="Timeout">How long it waits for a leader. Zero disables retries, and a negative value waits forever.</param>
-/// <param name="Policy">Whether it is retried when its outcome is unknown.</param>
+/// <summary>The settings for retrying a command or query after a leader change.</summary>
+/// <param name="Timeout">How long the call waits for a leader. Zero disables retries, and a negative value waits indefinitely.</param>
+/// <param name="Policy">Whether the call is retried when its outcome is unknown.</param>
 /// <param name="IsCumulative">
-/// Whether it would count twice if both sides of a partition executed it and were merged. Its absence from this side's log then does not
-/// justify a retry.
+/// Whether the command would take effect twice if both sides of a partition executed it and later merged their writes. If so, the command's
+/// absence from the local log is not enough to make a retry safe.
 /// </param>
-/// <param name="Rebuild">Returns the same number of encoded commands for a retry, so that a batch can omit what its callers have given up.</param>
+/// <param name="Rebuild">
+/// Serializes the commands again before a retry, so that a batch can omit canceled operations. It must return the same number of commands.
+/// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RetrySettings(TimeSpan Timeout, RetryPolicy Policy, bool IsCumulative, Func<ReadOnlyMemory<byte>[]>? Rebuild = null)
 {
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>The settings for commands of the application, of which nothing else is known.</summary>
+    /// <summary>
+    /// Creates the settings for application-defined commands. Their semantics are unknown, so they are assumed to be cumulative.
+    /// </summary>
     public static RetrySettings Of(CallOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);

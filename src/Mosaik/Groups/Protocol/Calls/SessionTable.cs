@@ -6,15 +6,17 @@ using PolyType;
 namespace Mosaik.Groups.Protocol.Calls;
 
 /// <summary>
-/// Deduplicates retried commands inside a state machine, with one entry per client instead of one per call. These are the client sessions
-/// of Raft: a session numbers its commands, and the table keeps the last number and its reply.
+/// Deduplicates retried commands inside a state machine, using Raft's client sessions. Each session numbers its commands, and the table
+/// stores only the last number and reply of each session.
 /// </summary>
 /// <remarks>
-/// A session has one command in flight, which may be a batch, and submits it with <see cref="RetryPolicy.Idempotent"/>. When the call
-/// returns, the session reads <see cref="ReplyTo"/> from its own replica, which also works after a catch-up from a snapshot. A session may
-/// abandon a command and send the next one; the abandoned command is then applied before the next one or never.
+/// A session has one command (or batch) in flight, and submits it with <see cref="RetryPolicy.Idempotent"/>. When the call returns, the
+/// session reads <see cref="ReplyTo"/> from the local replica, which works even if the replica caught up from a snapshot. A session may
+/// abandon a command and send the next. The abandoned command is then either applied before the next command or never applied.
 /// </remarks>
-/// <param name="capacity">How many sessions the table remembers. It evicts the least recently used one. All members must agree on it.</param>
+/// <param name="capacity">
+/// The maximum number of sessions. The least recently used session is evicted first. All members must use the same capacity.
+/// </param>
 internal sealed class SessionTable(int capacity = 4096)
 {
     public const int MaxReplyBytes = 64 * 1024;
@@ -23,15 +25,21 @@ internal sealed class SessionTable(int capacity = 4096)
 
     private readonly Dictionary<ulong, SessionEntry> _sessions = [];
 
-    // Positions count the recorded commands. Every session that has a command after the evicted position is still in the table.
+    // _position counts all recorded commands. _evicted is the position of the last evicted session's final command, so every session with a
+    // later command is still in the table.
     private ulong _position, _evicted;
 
-    /// <summary>Numbers a new command. The replica should be online, because a full table rejects a new session that lags far behind.</summary>
+    /// <summary>
+    /// Creates the id of a new command. The local replica should be up to date, because a command from an unknown session is rejected if
+    /// its table position predates the last eviction.
+    /// </summary>
     /// <param name="session">A random id, which must be different after each restart.</param>
-    /// <param name="number">A number that is greater than the session's previous one.</param>
+    /// <param name="number">A sequence number that is greater than the session's previous number.</param>
     public CommandNumber Stamp(ulong session, ulong number) => new(session, number, _position);
 
-    /// <summary>Whether the command has provably not been applied. The state machine must ignore any other command.</summary>
+    /// <summary>
+    /// Whether the command has provably not been applied yet. If the result is false, the state machine must ignore the command.
+    /// </summary>
     public bool IsNew(CommandNumber command) =>
         _sessions.TryGetValue(command.Session, out var last) ? command.Number > last.Number : command.After >= _evicted;
 
@@ -47,7 +55,10 @@ internal sealed class SessionTable(int capacity = 4096)
         }
     }
 
-    /// <summary>The reply to a session's last command. If it is null after the call has returned, the command's outcome is unknown.</summary>
+    /// <summary>
+    /// Returns the reply if <paramref name="command"/> is its session's last applied command. Null after the call has returned means that
+    /// the outcome is unknown.
+    /// </summary>
     public byte[]? ReplyTo(CommandNumber command) =>
         _sessions.TryGetValue(command.Session, out var last) && last.Number == command.Number ? last.Reply : null;
 
@@ -79,9 +90,9 @@ internal sealed class SessionTable(int capacity = 4096)
 }
 
 /// <summary>Identifies a command and all its retries.</summary>
-/// <param name="Session">The sender.</param>
+/// <param name="Session">The id of the submitting session.</param>
 /// <param name="Number">The command's number in the session.</param>
-/// <param name="After">The position of the sender's table before the command was first submitted.</param>
+/// <param name="After">The number of commands that the sender's table had recorded when this command was created.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CommandNumber(ulong Session, ulong Number, ulong After);
 

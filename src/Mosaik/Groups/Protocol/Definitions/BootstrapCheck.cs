@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// The inputs and rules that decide whether a voter may bootstrap a group with a quorum (docs/protocol/definitions.md#bootstrapping). A
-/// seed is a stored Available log that can become the group's initial state.
+/// Decides whether a voter may bootstrap a quorum-based group (docs/protocol/definitions.md#bootstrapping). A seed is a log that the group
+/// stored while it ran in Available mode, and that can be converted into its initial state.
 /// </summary>
 internal sealed record BootstrapCheck
 {
@@ -16,19 +16,21 @@ internal sealed record BootstrapCheck
     /// <summary>The group that the node has joined.</summary>
     public required Resolution Group { get; init; }
 
-    /// <summary>The groups of the same name on peers that may still be alive.</summary>
+    /// <summary>The groups with the same name that peers have announced. Only peers that may still be alive are included.</summary>
     public required IReadOnlyList<GroupSighting> Peers { get; init; }
 
-    /// <summary>The bonded voters.</summary>
+    /// <summary>The voters that this node is connected to.</summary>
     public required IReadOnlyCollection<PeerId> Bonded { get; init; }
 
     /// <summary>The peers that this node waits for, because they may have a newer seed.</summary>
     public IReadOnlyCollection<PeerId> Awaited { get; init; } = [];
 
-    /// <summary>Whether <c>ClusterId</c> is set, so that a group that a peer has announced exists even if that peer has no disk.</summary>
+    /// <summary>
+    /// Whether <c>ClusterId</c> is set. If so, a bootstrapped group on a peer counts as existing even if the peer holds it only in memory.
+    /// </summary>
     public bool IsClusterConfigured { get; init; }
 
-    /// <summary>Whether <c>ClusterId</c> is set and the node has no data of that cluster.</summary>
+    /// <summary>Whether <c>ClusterId</c> is set but the node has no data from that cluster.</summary>
     public bool IsOutsideCluster { get; init; }
 
     /// <summary>The number of voters that bootstrapping needs.</summary>
@@ -79,7 +81,10 @@ internal sealed record BootstrapCheck
         : FindSmallerVariant() is { } smaller ? $"{smaller.Peer:N} is bootstrapping it with {smaller.Safety?.Text}"
         : null;
 
-    /// <summary>If two voter counts both have enough replicas, those with the smaller count bootstrap, and the others join them.</summary>
+    /// <summary>
+    /// Finds peers that can bootstrap the same group with a smaller configured voter count. They take precedence, and this node joins their
+    /// group.
+    /// </summary>
     private GroupSighting? FindSmallerVariant() => Peers
         .Where(s => s.Has(SightingFacts.Voter) && s.Safety is { VoterCount: > 0 and var size } && size < Group.Safety.VoterCount
             && Definition.IsVariant(s) && !s.Has(SightingFacts.Bootstrapped))
@@ -97,10 +102,12 @@ internal sealed record BootstrapCheck
 
 /// <summary>The decision on whether a voter may bootstrap a group.</summary>
 /// <param name="Permit">The permission that is passed to the Raft core.</param>
-/// <param name="Reason">The reason for waiting, as a clause; null if there is none other than missing voters.</param>
+/// <param name="Reason">
+/// A sentence fragment that explains why the node is waiting. Null if the node is not waiting, or is only waiting for more voters.
+/// </param>
 internal sealed record BootstrapDecision(BootstrapPermit Permit, string? Reason)
 {
-    /// <summary>The decision for a node that has a configured cluster id, but no data of that cluster.</summary>
+    /// <summary>The decision for a node that has a configured cluster id, but no data from that cluster.</summary>
     public static BootstrapDecision OutsideCluster { get; } = new(
         BootstrapPermit.Refuse,
         "Mosaik:ClusterId is set, and this node has no data of that cluster yet, so it waits for the replicas that do; "

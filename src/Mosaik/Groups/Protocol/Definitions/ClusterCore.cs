@@ -2,15 +2,18 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Groups.Protocol.Definitions;
 
-/// <summary>The id of a node's cluster, and how it compares with the configured one (docs/protocol/definitions.md#cluster-id).</summary>
+/// <summary>
+/// Tracks the id of the cluster that a node belongs to, and compares it with the <c>ClusterId</c> setting
+/// (docs/protocol/definitions.md#cluster-id).
+/// </summary>
 /// <remarks>
-/// Leaders of several groups may each create an id before they hear of each other. The nodes keep all of them, so a value that an operator
-/// has copied stays valid, and they show the oldest.
+/// A cluster can have several ids, because the leaders of different groups may create ids concurrently. Nodes keep all of these ids, so
+/// that any id that an operator has copied into the configuration stays valid. The oldest id is the one displayed.
 /// </remarks>
 /// <param name="configured">The value of <c>ClusterId</c>, or null.</param>
 internal sealed class ClusterCore(Guid? configured)
 {
-    /// <summary>The number of ids that a node keeps and announces.</summary>
+    /// <summary>The maximum number of ids that a node keeps and announces.</summary>
     public const int MaxIds = 8;
 
     private Guid? _oldestOnPeers;
@@ -18,19 +21,22 @@ internal sealed class ClusterCore(Guid? configured)
     /// <summary>The ids of this node's cluster, the oldest first. The list is replaced when it changes.</summary>
     public IReadOnlyList<Guid> Ids { get; private set; } = [];
 
-    /// <summary>Whether the node has had the data of a group with a quorum since it started.</summary>
+    /// <summary>Whether the node has held data of any quorum-based group since it started.</summary>
     public bool HasData { get; private set; }
 
     /// <summary>Whether the node has found the configured cluster, or none is configured.</summary>
     public bool IsConfirmed => configured is not { } id || Ids.Contains(id);
 
-    /// <summary>The cluster that the node has found instead of the configured one, or null.</summary>
+    /// <summary>The id of the cluster that the node has found, if it differs from the configured id; otherwise null.</summary>
     public Guid? Other => IsConfirmed ? null : Ids.Count > 0 ? Ids[0] : _oldestOnPeers;
 
-    /// <summary>Whether the node may bootstrap a group with a quorum. Finding the cluster is not enough, because another service may be all that is left of it.</summary>
+    /// <summary>
+    /// Whether the node may bootstrap a quorum-based group. If a cluster id is configured, the node must also hold data from that cluster.
+    /// Seeing the id on a peer is not enough, because the only surviving peers may belong to a different service.
+    /// </summary>
     public bool AllowsBootstrap => configured is null || (IsConfirmed && HasData);
 
-    /// <summary>Creates a UUID of version 7, which sorts by its time.</summary>
+    /// <summary>Creates a version 7 UUID, so that ids sort by creation time.</summary>
     public static Guid NewId(DateTimeOffset now, ulong random)
     {
         Span<byte> bytes = stackalloc byte[16];
@@ -39,7 +45,10 @@ internal sealed class ClusterCore(Guid? configured)
         return new Guid(bytes, bigEndian: true);
     }
 
-    /// <summary>Whether a peer with these ids belongs to another cluster. Without the setting, clusters that meet become one.</summary>
+    /// <summary>
+    /// Whether a peer with these ids belongs to another cluster. Always false if <c>ClusterId</c> is not set, so such clusters merge when
+    /// they connect.
+    /// </summary>
     public bool IsForeign(IReadOnlyList<Guid> ids) => configured is { } wanted && ids.Count > 0 && !ids.Intersect(Ids.DefaultIfEmpty(wanted)).Any();
 
     /// <summary>Loads the ids from the data directory at startup.</summary>
@@ -54,26 +63,29 @@ internal sealed class ClusterCore(Guid? configured)
     {
         _oldestOnPeers = peers.SelectMany(static ids => ids).Min(static id => (Guid?)id);
 
-        // A data directory of another cluster must not become part of the configured cluster merely by connecting to it.
+        // Adopt the configured id only from a peer that is not foreign. A node whose data belongs to another cluster must not join the
+        // configured cluster just by connecting to it.
         if (configured is { } wanted && peers.Any(ids => ids.Contains(wanted) && !IsForeign(ids)))
             Add([wanted]);
 
-        // A node without the setting announces the ids of every cluster that it sees, which must not unite two configured ones.
-        // Its own id is ignored too, because both clusters would otherwise have that id in common.
+        // A peer without a ClusterId setting announces the ids of every cluster that it sees, and could therefore bridge two configured
+        // clusters. If a peer announces any foreign id, ignore all of its ids. Even an id that the peer created would become common to both
+        // clusters.
         HashSet<Guid> foreign = [.. peers.Where(IsForeign).SelectMany(static ids => ids)];
         if (IsConfirmed && (HasData || Ids.Count > 0))
             Add(peers.Where(ids => !foreign.Overlaps(ids)).SelectMany(static ids => ids));
     }
 
     /// <summary>
-    /// Called when a group with a quorum is online on this node, after <see cref="OnPeers"/> has received its leader's announcement.
+    /// Called when a quorum-based group is online on this node. <see cref="OnPeers"/> must already have received the ids announced by the
+    /// group's leader.
     /// </summary>
     /// <param name="newId">Creates an id; null unless this node is the leader.</param>
     public void OnGroupOnline(Func<Guid>? newId)
     {
         HasData |= Other is null;
 
-        // An earlier version and its backups keep no id, so such data takes the configured one.
+        // Data and backups from earlier releases have no cluster id, so they adopt the configured id.
         if (Ids.Count == 0 && _oldestOnPeers is null && (configured ?? newId?.Invoke()) is { } id)
             Add([id]);
     }

@@ -2,15 +2,18 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Definitions;
 
-/// <summary>Names the difference between two definitions, and the fix. Health checks show the text, so it contains no path.</summary>
+/// <summary>
+/// Builds the message for a group that already exists with different settings: what differs, and how to fix it. The message contains no
+/// file paths, because health checks expose it.
+/// </summary>
 internal static class ConflictText
 {
     private const string Setting = "Mosaik:Replicas (NetworkOptions.Replicas)";
 
-    /// <summary>The suspension that a conflict causes.</summary>
-    /// <param name="own">This node's definition.</param>
+    /// <summary>Creates the suspension status that explains a conflict.</summary>
+    /// <param name="own">The settings with which this node opens the group.</param>
     /// <param name="other">The existing group.</param>
-    /// <param name="fix">Replaces the usual fix for a changed definition; null keeps it.</param>
+    /// <param name="fix">The fix to suggest for changed settings, or null to suggest the default fix.</param>
     public static GroupSuspension Of(GroupDefinition own, GroupSighting other, string? fix = null)
     {
         var place = other.Peer is { } peer ? $"on {peer:N}" : "in the data directory";

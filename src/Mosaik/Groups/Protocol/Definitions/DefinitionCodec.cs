@@ -7,14 +7,15 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Encodes and decodes the ticket in which a node announces the definitions of its groups (docs/protocol/definitions.md#announcements).
+/// Encodes and decodes the definitions (safety mode, types and state) of a node's groups. The node publishes them as a ticket in its peer
+/// entry (docs/protocol/definitions.md#announcements).
 /// </summary>
 internal static class DefinitionCodec
 {
-    /// <summary>The limit for announced groups. Peers treat further groups as having no announced definition.</summary>
+    /// <summary>The maximum number of announced groups. Peers receive no definition for any further groups.</summary>
     public const int MaxRecords = 512;
 
-    /// <summary>The budget for all descriptions, which keeps a peer entry small enough for gossip.</summary>
+    /// <summary>The maximum total size of all descriptions. It keeps the peer entry small enough for gossip.</summary>
     public const int MaxTextBytes = 640;
 
     private const int FamilyBytes = 6;
@@ -26,7 +27,9 @@ internal static class DefinitionCodec
     private const int IsStrict = 128;
     private const uint MaxVoters = 1 << 20;
 
-    /// <summary>The prefix of <see cref="GroupDefinition.Family"/> that is announced.</summary>
+    /// <summary>
+    /// Returns the announced prefix of a <see cref="GroupDefinition.Family"/>, which is the id that all groups with the same name share.
+    /// </summary>
     public static ulong KeyOf(UniqueId family) => KeyOf(family.AsSpan());
 
     /// <summary>Encodes as many records as the limits allow.</summary>
@@ -38,7 +41,8 @@ internal static class DefinitionCodec
         var record = new PostcardWriter(default);
         try
         {
-            // Earlier versions skip this record, or take it for a group of a family that no definition has.
+            // The cluster ids are sent in a record with a reserved family. Earlier releases either skip it or parse it as a group that
+            // matches nothing.
             if (cluster.Count > 0)
                 writer.WriteBytes([mark, .. new byte[FamilyBytes - 1], .. cluster.SelectMany(static id => id.ToByteArray(bigEndian: true))]);
             var textBytes = 0;
@@ -61,7 +65,9 @@ internal static class DefinitionCodec
         }
     }
 
-    /// <summary>Decodes the records of a peer. A malformed record is skipped, and so is one whose group the entry does not list.</summary>
+    /// <summary>
+    /// Decodes a peer's records. Skips malformed records, and records for active groups that are not listed in the peer entry.
+    /// </summary>
     public static List<(ulong Family, GroupSighting Group)> Decode(ReadOnlySpan<byte> bytes, PeerEntry entry)
     {
         List<(ulong, GroupSighting)> records = [];
@@ -78,8 +84,10 @@ internal static class DefinitionCodec
         return records;
     }
 
-    /// <summary>Decodes the ids of a peer's cluster, which are the first record if its family is zero.</summary>
-    /// <remarks>With <paramref name="includesUnconfirmed"/>, it also returns the setting of a peer that has not found its cluster yet.</remarks>
+    /// <summary>Decodes a peer's cluster ids. If present, they are in the first record, which is marked by a family of zero.</summary>
+    /// <remarks>
+    /// If <paramref name="includesUnconfirmed"/> is true, also returns the configured id of a peer that has not found its cluster yet.
+    /// </remarks>
     public static List<Guid> DecodeCluster(ReadOnlySpan<byte> bytes, bool includesUnconfirmed = false)
     {
         List<Guid> ids = [];
@@ -112,7 +120,7 @@ internal static class DefinitionCodec
         writer.WriteString(hasText ? group.Description : "");
     }
 
-    // Bytes after the description are left to later releases.
+    // Bytes after the description are ignored, so that later releases can add fields.
     private static GroupSighting? Read(ReadOnlySpan<byte> bytes, Dictionary<uint, GroupId> listed)
     {
         var reader = new PostcardReader(bytes);

@@ -3,13 +3,14 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Resolves a definition to a group, given the groups of the same name on disk and on peers (docs/protocol/definitions.md#resolution). The
-/// node joins an existing group that differs only in its voter count. Any other difference is a conflict, which prevents it from starting
-/// an empty group.
+/// Decides which group a node joins, by comparing its definition (the configured settings) with the groups of the same name on disk and on
+/// peers (docs/protocol/definitions.md#resolution). The node joins an existing group that differs only in its voter count. Any other
+/// difference is a conflict, which prevents the node from starting an empty group.
 /// </summary>
 internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local)
 {
-    // A conflict outlives the peers that revealed it. Otherwise the node would start empty as soon as they restart.
+    // The last conflict is remembered after the peers that announced it are gone. Otherwise this node would start an empty group while they
+    // restart.
     private Rival? _remembered;
 
     /// <summary>The last decision.</summary>
@@ -31,7 +32,7 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
         return Current = new Resolution(id, safety) { Conflict = conflict, Seed = seed };
     }
 
-    /// <summary>The existing group that differs only in its voter count, or else the configured one.</summary>
+    /// <summary>Returns an existing group that differs only in its voter count. If there is none, returns the configured group.</summary>
     private (GroupId Id, Safety Safety) Choose(IReadOnlyList<GroupSighting> disk, IReadOnlyList<GroupSighting> peers)
     {
         if (own.Safety is not Safety.MajorityProfile)
@@ -69,20 +70,20 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
         var exists = existsHere || holders > 0;
         var rival = rivals.Where(r => !exists || Outweighs(r, safety, holders + 1)).MaxBy(static r => r.Holders);
 
-        // A node with a seed (its stored Available log) need not remember the conflict when the Available members stop: their data remains
-        // on their disks and on its own.
+        // Do not remember a conflict with the Available group if this node has a stored copy of that group's log (a seed). Once the
+        // Available members stop, their data is still on disk and can be converted.
         _remembered = hasSeed && rival?.Group.Id == own.BaseId ? null : rival;
         if (rival is not null || exists || id != own.BaseId)
             return rival?.Group;
 
-        // At a first start, an Available node would come online long before its Majority peers bootstrap, so their presence is already a
-        // conflict.
+        // Peers that are configured for Majority mode conflict with an Available node even before they have bootstrapped. Otherwise, in a
+        // first deployment, the Available node would come online long before they do.
         return others.Find(s => s.Has(SightingFacts.Voter) && own.IsVariant(s));
     }
 
     /// <summary>
-    /// Whether this group must stop for a rival when both exist. That applies only to the smaller group, and only if a single node can
-    /// bootstrap it, which makes an accident likely.
+    /// Whether the local group must stop because a conflicting group also exists. Only the group with fewer members stops, and only if a
+    /// single node can bootstrap it, because such a group was probably created by accident.
     /// </summary>
     private bool Outweighs(Rival rival, Safety safety, int holders)
     {

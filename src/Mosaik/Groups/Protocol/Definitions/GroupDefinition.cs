@@ -2,22 +2,27 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Definitions;
 
-/// <summary>The definition with which a node opens a group or collection (docs/protocol/definitions.md).</summary>
-/// <param name="BaseId">The id that the group would have with <see cref="Safety.Available"/>. It covers everything but the safety mode.</param>
+/// <summary>The identifying settings with which a node opens a group or collection (docs/protocol/definitions.md).</summary>
+/// <param name="BaseId">
+/// The id that the group would have with <see cref="Safety.Available"/>. It is derived from all identifying settings except the safety
+/// mode.
+/// </param>
 /// <param name="Family">An id that all definitions of the same name share.</param>
 /// <param name="Safety">The configured safety mode.</param>
-/// <param name="Description">The kind and the types, for messages.</param>
+/// <param name="Description">The kind of group or collection and its data types, for log and error messages.</param>
 internal sealed record GroupDefinition(GroupId BaseId, UniqueId Family, Safety Safety, string Description)
 {
-    /// <summary>The id of the group if this node has to bootstrap it.</summary>
+    /// <summary>The id that the group gets if this node bootstraps it.</summary>
     public GroupId Id { get; } = GroupIdentity.WithSafety(BaseId, Safety);
 
-    /// <summary>Whether the group may start even if its name exists with another definition.</summary>
+    /// <summary>Whether the group may start empty even if a group with the same name but different settings exists.</summary>
     public bool AllowsEmptyStart { get; init; }
 
-    /// <summary>The family of all collections with a key, which is derived from their name and secret.</summary>
+    /// <summary>
+    /// Computes a collection's <see cref="Family"/> from its group key. The key depends only on the collection's name and secret.
+    /// </summary>
     public static UniqueId FamilyOfCollection(GroupKey key) => key.Secret.Hashed().Derive("collection");
 
-    /// <summary>Whether another group differs from this definition in nothing but its safety mode.</summary>
+    /// <summary>Whether another group matches this definition in everything except, possibly, its safety mode.</summary>
     public bool IsVariant(GroupSighting other) => other.Safety is { } safety && GroupIdentity.WithSafety(BaseId, safety) == other.Id;
 }

@@ -4,17 +4,19 @@ namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>Evidence that a group exists on a peer or in the local data directory.</summary>
 /// <param name="Id">The group.</param>
-/// <param name="Safety">The safety mode that its id is derived from; null for <see cref="Safety.Strict"/>, whose voters are not announced.</param>
-/// <param name="Facts">The state of the group on the node that holds it.</param>
+/// <param name="Safety">The group's safety mode. Null for <see cref="Safety.Strict"/>, because peers do not announce its voter list.</param>
+/// <param name="Facts">The state of the group on the holder, which is the node where the group was found.</param>
 internal sealed record GroupSighting(GroupId Id, Safety? Safety, SightingFacts Facts)
 {
     /// <summary>The node that holds the group; null for the local data directory.</summary>
     public PeerId? Peer { get; init; }
 
-    /// <summary>The kind and the types; empty if the holder has not announced them.</summary>
+    /// <summary>The kind of group or collection and its data types. Empty if the holder has not announced them.</summary>
     public string Description { get; init; } = "";
 
-    /// <summary>The last position of the holder's stored Available log, if it offers that log as the group's initial state.</summary>
+    /// <summary>
+    /// The last position of a log that the holder stored in Available mode and offers as this group's initial state; otherwise null.
+    /// </summary>
     public LogCursor? Seed { get; init; }
 
     /// <summary>Whether all of the given flags are set.</summary>
@@ -25,7 +27,7 @@ internal sealed record GroupSighting(GroupId Id, Safety? Safety, SightingFacts F
 [Flags]
 internal enum SightingFacts
 {
-    /// <summary>The holder has only opened the group.</summary>
+    /// <summary>The holder has opened the group, and no other flag applies.</summary>
     None = 0,
 
     /// <summary>The group has had a leader.</summary>
@@ -40,16 +42,16 @@ internal enum SightingFacts
     /// <summary>The holder is still reading its data directory, so the other flags may be incomplete.</summary>
     Opening = 8,
 
-    /// <summary>The holder accepts other definitions of the name.</summary>
+    /// <summary>The holder allows this group to coexist with groups that have the same name but different settings.</summary>
     AllowsEmptyStart = 16,
 
-    /// <summary>The holder keeps the group's data but does not take part, so its peer entry does not list the group.</summary>
+    /// <summary>The holder has the group's data but is not participating, so its peer entry does not list the group.</summary>
     Suspended = 32,
 
-    /// <summary>The application on the holder does not have the group open. It is combined with <see cref="Suspended"/>.</summary>
+    /// <summary>The holder's application does not have the group open. This flag is always combined with <see cref="Suspended"/>.</summary>
     Closed = 256,
 
-    /// <summary>The peer lists the group without announcing a definition, as earlier releases and Rust nodes do.</summary>
+    /// <summary>The peer lists the group's id without announcing its settings, as earlier releases and Rust nodes do.</summary>
     Inferred = 512,
 
     /// <summary>The directory was converted from the same group in Available mode.</summary>

@@ -4,11 +4,14 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// The reason why a node does not participate in a group that it has opened. The group is offline on that node until the cause is resolved.
 /// </summary>
 /// <param name="Kind">The kind of cause.</param>
-/// <param name="Cause">The cause as a clause, without paths.</param>
-/// <param name="Fix">What an operator has to do, as a clause; null if the cause says it, or if there is nothing to do.</param>
+/// <param name="Cause">A sentence fragment that describes the cause. It contains no file paths.</param>
+/// <param name="Fix">
+/// A sentence fragment that tells the operator what to do. Null if no action is needed, or if <paramref name="Cause"/> already includes the
+/// fix.
+/// </param>
 internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string? Fix = null)
 {
-    /// <summary>The status of a member that has released its state to make room for a snapshot.</summary>
+    /// <summary>The status of a member that has discarded its state to free memory for an incoming snapshot.</summary>
     public static GroupSuspension Unloaded { get; } = new(
         SuspensionKind.Rejoining, "this node has released its outdated data to make room for a snapshot, which it copies from another member")
     {
@@ -18,19 +21,21 @@ internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string
     /// <summary>Whether the state machine does not have the group's data, so that local queries must wait.</summary>
     public bool LacksState { get; init; }
 
-    /// <summary>The cause and the fix as one clause.</summary>
+    /// <summary>The cause, followed by the fix if there is one.</summary>
     public string Reason => Fix is null ? Cause : $"{Cause}; {Fix}";
 }
 
 /// <summary>The kinds of cause for a <see cref="GroupSuspension"/>.</summary>
 internal enum SuspensionKind
 {
-    /// <summary>The name exists with another definition. An operator has to correct the configuration.</summary>
+    /// <summary>A group with the same name but different settings exists. An operator has to correct the configuration.</summary>
     DefinitionConflict,
 
-    /// <summary>The member has had a transient fault, and rejoins by itself.</summary>
+    /// <summary>The member has had a transient fault, and will rejoin automatically.</summary>
     Rejoining,
 
-    /// <summary>The member's history is fenced by another one. An operator has to choose between them.</summary>
+    /// <summary>
+    /// The member's log conflicts with an independent log of the same group (split brain). An operator has to choose which log to keep.
+    /// </summary>
     HistoryConflict,
 }

@@ -2,12 +2,14 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Definitions;
 
-/// <summary>The group that a definition resolves to on this node.</summary>
+/// <summary>The group that this node should join, chosen by comparing its settings with existing groups of the same name.</summary>
 /// <param name="Id">The group to join.</param>
 /// <param name="Safety">The safety mode that the id is derived from.</param>
 internal sealed record Resolution(GroupId Id, Safety Safety)
 {
-    /// <summary>The other definition of the name that keeps this node from joining; null if there is none.</summary>
+    /// <summary>
+    /// An existing group with the same name but conflicting settings, which prevents this node from joining. Null if there is no conflict.
+    /// </summary>
     public GroupSighting? Conflict { get; init; }
 
     /// <summary>The locally stored Available group whose data can become this group's initial state.</summary>
@@ -17,7 +19,7 @@ internal sealed record Resolution(GroupId Id, Safety Safety)
 /// <summary>How far the local member has progressed in its group.</summary>
 internal enum LocalProgress
 {
-    /// <summary>The member has not seen a leader and has no entry.</summary>
+    /// <summary>The member has not seen a leader, and its log is empty.</summary>
     None,
 
     /// <summary>The member has seen a leader, but its log is empty.</summary>
@@ -27,12 +29,15 @@ internal enum LocalProgress
     HasEntries,
 }
 
-/// <summary>The other groups of the local process. A process that opens several definitions of one name does so on purpose.</summary>
+/// <summary>
+/// Provides the other groups of the local process. If one process opens the same name with different settings, that is assumed to be
+/// intentional and is not a conflict.
+/// </summary>
 internal interface ILocalGroups
 {
-    /// <summary>Whether another definition is open under this id.</summary>
+    /// <summary>Whether another local group is currently open with this id.</summary>
     bool IsOpen(GroupId id);
 
-    /// <summary>Whether the process has opened this id at some time.</summary>
+    /// <summary>Whether the process has ever opened a group with this id.</summary>
     bool WasOpen(GroupId id);
 }

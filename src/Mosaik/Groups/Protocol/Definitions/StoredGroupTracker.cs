@@ -3,24 +3,28 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Definitions;
 
 /// <summary>
-/// Remembers that a peer has a group on its disk after that peer has stopped. A rolling update restarts the holder, and a node that forgot it
-/// in between would bootstrap a second group (docs/protocol/definitions.md#closed-groups).
+/// Remembers which groups are stored on the disks of peers that have stopped. Without this, a node could bootstrap a duplicate group while
+/// the peer that holds the data restarts during a rolling update (docs/protocol/definitions.md#closed-groups).
 /// </summary>
 internal sealed class StoredGroupTracker(GroupDefinition own)
 {
     private const SightingFacts Absent = SightingFacts.Bootstrapped | SightingFacts.Stored | SightingFacts.Suspended;
 
-    // One holder for each variant of the definition.
+    // For each group id, one peer that stores the group. These groups differ only in their voter count.
     private readonly SortedDictionary<GroupId, GroupSighting> _holders = [];
 
-    /// <summary>Adds the remembered groups of stopped peers to the announced ones. A node with an empty log must consider all of them.</summary>
+    /// <summary>
+    /// Returns the announced groups plus the remembered groups of stopped peers. A node with an empty log must check both before
+    /// bootstrapping.
+    /// </summary>
     /// <param name="peers">The groups that the peers in the catalog announce.</param>
     public List<GroupSighting> AddRemembered(List<GroupSighting> peers)
     {
         if (own.AllowsEmptyStart)
             return peers.FindAll(static s => !s.Has(SightingFacts.Suspended) || s.Has(SightingFacts.Voter));
 
-        // When a peer returns, its announcement replaces the remembered one, even if its directory has been deleted.
+        // When a peer is back, forget what was remembered about it and use its new announcement, even if it no longer has the group's
+        // directory.
         foreach (var holder in _holders.Values.Where(h => peers.Exists(s => s.Peer == h.Peer && !s.Has(SightingFacts.Opening))).ToList())
             _holders.Remove(holder.Id);
         List<GroupSighting> all = [.. peers, .. _holders.Values];

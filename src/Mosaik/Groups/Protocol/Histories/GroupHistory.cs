@@ -6,53 +6,72 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Histories;
 
 /// <summary>
-/// The identity of one log of a group with a quorum, like etcd's cluster id (docs/protocol/histories.md). It is stored beside the log, so that
-/// releases without it can still read every entry.
+/// Identifies a history, which is one independent Raft log of a quorum-based group. Every bootstrap, restore and recovery starts a new
+/// history, and members of different histories must not replicate to each other. The id is similar to etcd's cluster id
+/// (docs/protocol/histories.md). It is stored outside the log, so that earlier releases can still read every entry.
 /// </summary>
 /// <remarks>Methods return the same instance if nothing changes, so callers detect changes by reference.</remarks>
-/// <param name="Id">The id, which is new after every bootstrap, restore and recovery.</param>
-/// <param name="Origin">The id of the first history from which restores and recoveries have led to this one.</param>
-/// <param name="CreatedAt">When the origin was bootstrapped, in Unix milliseconds; 0 if the group existed before it had an id.</param>
+/// <param name="Id">The id of this history.</param>
+/// <param name="Origin">The id of the original history from which this history descends through restores and recoveries.</param>
+/// <param name="CreatedAt">
+/// When the original history was bootstrapped, in Unix milliseconds; 0 if the group was created by a release without history ids.
+/// </param>
 /// <param name="StartedAt">When <paramref name="Id"/> was created, in Unix milliseconds.</param>
 internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt, long StartedAt)
 {
     public const int MaxSuperseded = 64;
 
-    // The end of the year 9999, so that every time can be displayed.
+    // The end of the year 9999. Later timestamps are rejected, because .NET cannot represent them.
     private const long MaxTime = 253_402_300_799_999;
 
     // Bootstraps that are at most this many milliseconds apart count as simultaneous.
     private const long SimultaneousWindowMs = 1500;
 
-    /// <summary>Stands for a history that has no id, because only earlier releases have run it.</summary>
+    /// <summary>The placeholder id for a history that has only been used by releases without history ids.</summary>
     public static UniqueId Unnamed => UniqueId.Zero;
 
-    /// <summary>When the origin got its first write, in Unix milliseconds; <see cref="MaxTime"/> if it has none.</summary>
+    /// <summary>
+    /// When the original history received its first write, in Unix milliseconds; <see cref="MaxTime"/> if no write is recorded.
+    /// </summary>
     public long WrittenAt { get; init; } = MaxTime;
 
     /// <summary>The term in which a restore or recovery started this history; 0 if it has no predecessor.</summary>
     public Term RecoveryTerm { get; init; }
 
-    /// <summary>The histories whose members yield to this one: its predecessors, and the rivals that an operator has discarded.</summary>
+    /// <summary>The histories that this history replaces: its predecessors, and conflicting histories that an operator has discarded.</summary>
     public ImmutableArray<UniqueId> Superseded { get; init; } = [];
 
-    /// <summary>The older history because of which this one must not serve, or null.</summary>
+    /// <summary>
+    /// The id of an older, conflicting history, or null. While it is set, this history is fenced: its members reject all calls.
+    /// </summary>
     public UniqueId? FencedBy { get; init; }
 
-    /// <summary>Whether it was restored from a backup, and no operator has decided that it also replaces a predecessor that is still serving.</summary>
+    /// <summary>
+    /// Whether this history was restored from a backup and has not been confirmed by an operator. An unconfirmed restore does not replace a
+    /// predecessor that is still serving.
+    /// </summary>
     public bool IsUnconfirmedRestore { get; init; }
 
-    /// <summary>Whether a running group was given this id. Members that were absent may lack it, or have been given another one.</summary>
+    /// <summary>
+    /// Whether the id was added to an existing group after an upgrade. Members that were offline at that time may have no id or a different
+    /// id.
+    /// </summary>
     public bool IsAssigned => CreatedAt == 0 && RecoveryTerm.IsZero;
 
-    /// <summary>Whether the time of the first write has yet to be recorded. It is unknown for a group that existed before it had an id.</summary>
+    /// <summary>
+    /// Whether <see cref="WrittenAt"/> still has to be recorded. Always false for a group that predates history ids, whose first write time
+    /// is unknown.
+    /// </summary>
     public bool AwaitsFirstWrite => CreatedAt != 0 && WrittenAt == MaxTime;
 
     public static GroupHistory Bootstrapped(UniqueId id, DateTimeOffset time) => new(id, id, StampOf(time), StampOf(time));
 
     public static GroupHistory Assigned(UniqueId id, DateTimeOffset time) => new(id, id, 0, StampOf(time));
 
-    /// <summary>The history that a restore or recovery starts. It inherits the age of its predecessor, whose data it continues.</summary>
+    /// <summary>
+    /// Creates the history for a restore or recovery. It keeps the predecessor's creation and first-write times, because it continues the
+    /// same data.
+    /// </summary>
     public static GroupHistory Succeeding(GroupHistory? predecessor, UniqueId id, Term term, DateTimeOffset time) =>
         new(id, predecessor?.Origin ?? id, predecessor?.CreatedAt ?? 0, StampOf(time))
         {
@@ -61,7 +80,9 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             Superseded = [.. (predecessor?.Superseded ?? []).TakeLast(MaxSuperseded / 2), predecessor?.Id ?? Unnamed],
         };
 
-    /// <summary>Reads a history; null if it is malformed. Bytes after the last field are left to later releases.</summary>
+    /// <summary>
+    /// Decodes a history, or returns null if it is malformed. Trailing bytes are ignored, so that later releases can add fields.
+    /// </summary>
     public static GroupHistory? Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);
@@ -94,21 +115,30 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         return writer.Finish();
     }
 
-    /// <summary>Compares the ages. A wrong clock can change which history counts as older, but both sides reach the same result.</summary>
-    /// <remarks>Which of two simultaneous bootstraps finishes first is chance, so the history that was used first is then the older one.</remarks>
+    /// <summary>
+    /// Whether this history is older than <paramref name="other"/>. Clock skew can affect the order, but all members compute the same
+    /// order.
+    /// </summary>
+    /// <remarks>
+    /// The order of two nearly simultaneous bootstraps is arbitrary, so in that case the history with the earlier first write counts as
+    /// older.
+    /// </remarks>
     public bool IsOlderThan(GroupHistory other) => Origin != other.Origin && Math.Abs(CreatedAt - other.CreatedAt) <= SimultaneousWindowMs && WrittenAt != other.WrittenAt
         ? WrittenAt < other.WrittenAt
         : (CreatedAt, StartedAt, Id, WrittenAt).CompareTo((other.CreatedAt, other.StartedAt, other.Id, other.WrittenAt)) < 0;
 
     public GroupHistory WithWrite(DateTimeOffset time) => AwaitsFirstWrite ? this with { WrittenAt = StampOf(time) } : this;
 
-    /// <summary>Whether the members of another history have to yield to this one.</summary>
+    /// <summary>Whether this history replaces <paramref name="other"/>, whose members must then discard their logs.</summary>
     public bool Supersedes(UniqueId other) => Superseded.Contains(other) && FencedBy != other;
 
     public GroupHistory Fence(UniqueId older) =>
         FencedBy is not null || (Superseded.Contains(older) && !IsUnconfirmedRestore) ? this : this with { FencedBy = older };
 
-    /// <summary>Applies an operator's decision: adds superseded histories as far as they fit, and lifts a fence that one of them has caused.</summary>
+    /// <summary>
+    /// Applies an operator's decision to keep this history. Adds the discarded ids to <see cref="Superseded"/>, up to its limit, and clears
+    /// <see cref="FencedBy"/> if it names a discarded history.
+    /// </summary>
     public GroupHistory Supersede(IEnumerable<UniqueId> rivals)
     {
         var all = Superseded.AddRange(rivals.Except([Id, .. Superseded]).Take(MaxSuperseded - Superseded.Length));
@@ -117,7 +147,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             : this with { Superseded = all, IsUnconfirmedRestore = false, FencedBy = FencedBy is { } by && all.Contains(by) ? null : FencedBy };
     }
 
-    /// <summary>Combines what two members know about the same history. Repeated merging makes all members agree.</summary>
+    /// <summary>Merges another member's copy of this history's metadata. All members converge on the same value.</summary>
     public GroupHistory Merge(GroupHistory other)
     {
         var (older, younger) = other.IsOlderThan(this) ? (other, this) : (this, other);

@@ -6,14 +6,17 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Histories;
 
 /// <summary>
-/// A member's description of its log history, which it sends in the handshake and after every change (docs/protocol/histories.md#claims).
+/// A summary of a member's log, which the member sends in the handshake and after every change. Peers compare these claims to check that
+/// they share a history, meaning that their logs began with the same bootstrap, restore or recovery (docs/protocol/histories.md#claims).
 /// </summary>
-/// <param name="History">The identity of its history; null if it has none yet.</param>
-/// <param name="Candidate">The id that its uncommitted bootstrap entry would give the history; null if it has no such entry.</param>
-/// <param name="HasWrites">Whether the history has, or may have, a write of the application.</param>
-/// <param name="HasQuorum">Whether the member reaches a quorum. It is reported only for a history without writes.</param>
-/// <param name="LastTerm">The term of its last log entry.</param>
-/// <param name="Voters">Its last committed voter set.</param>
+/// <param name="History">The identity of the member's history, or null if it has no id yet.</param>
+/// <param name="Candidate">
+/// The id that the history will get if the member's uncommitted bootstrap entry commits. Null if there is no such entry.
+/// </param>
+/// <param name="HasWrites">Whether the history contains, or may contain, application data.</param>
+/// <param name="HasQuorum">Whether the member can reach a quorum. Always false if <paramref name="HasWrites"/> is true.</param>
+/// <param name="LastTerm">The term of the member's last log entry.</param>
+/// <param name="Voters">The member's last committed voter set.</param>
 internal sealed record HistoryClaim(
     GroupHistory? History, UniqueId? Candidate, bool HasWrites, bool HasQuorum, Term LastTerm, IReadOnlyList<GroupMember> Voters)
 {
@@ -21,7 +24,9 @@ internal sealed record HistoryClaim(
 
     public static HistoryClaim Empty { get; } = new(null, null, HasWrites: false, HasQuorum: false, Term.Zero, []);
 
-    /// <summary>Since when the history has had a quorum, as far as the member knows, in Unix milliseconds; 0 if it has none.</summary>
+    /// <summary>
+    /// The time since which the history has continuously had a quorum, in Unix milliseconds; 0 if the member knows of no quorum.
+    /// </summary>
     public long ServingSince { get; init; }
 
     /// <summary>Whether the member belongs to a history, which may still lack an id.</summary>
@@ -29,7 +34,9 @@ internal sealed record HistoryClaim(
 
     public UniqueId Id => History?.Id ?? GroupHistory.Unnamed;
 
-    /// <summary>Reads a claim; null if it is malformed. Bytes after the last field are left to later releases.</summary>
+    /// <summary>
+    /// Decodes a claim, or returns null if it is malformed. Trailing bytes are ignored, so that later releases can add fields.
+    /// </summary>
     public static HistoryClaim? Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);

@@ -7,12 +7,15 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol.Histories;
 
 /// <summary>
-/// Stands between the bonds and the <see cref="RaftCore"/> of a group with a quorum, and hides the members of other histories from Raft
-/// (docs/protocol/histories.md). Their bonds stay open for claims, so that a fence or an operator's decision reaches everyone.
+/// Prevents the <see cref="RaftCore"/> of a quorum-based group from communicating with members of a different history, which is an
+/// independent log started by another bootstrap, restore or recovery (docs/protocol/histories.md). Members describe their histories to each
+/// other in claims. The bond (connection) to a member of another history is hidden from Raft but stays open for claims, so that conflicts
+/// and their resolution reach every member.
 /// </summary>
 /// <remarks>
-/// The driver passes all bonds and Raft messages through the gate, calls <see cref="EndStep"/> after the core's flush, and sends
-/// <see cref="TakeClaims"/> before the frames of that step. A peer therefore always knows which history a message comes from.
+/// The driver routes all bond events and Raft messages through this class. In each iteration of its event loop (a step), the driver calls
+/// <see cref="EndStep"/> after flushing the core, and sends the result of <see cref="TakeClaims"/> before any other frame. A peer therefore
+/// always knows which history a message belongs to.
 /// </remarks>
 internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log, IRaftMachine machine, GroupHistory? stored)
 {
@@ -25,28 +28,29 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     private long _servingSince;
     private (Term Term, GroupMember Leader)? _followed;
 
-    // A leader without a claim that has proven to be of another history. Without ids, neither side can tell which one is older.
+    // A leader that sends no claims, but whose Raft messages prove that it has a different history. Without history ids, neither side can
+    // tell which history is older.
     private GroupMember? _provenRival;
     private bool _isKept;
 
-    /// <summary>The description of the local log that is sent to peers. The instance changes only with its content.</summary>
+    /// <summary>The description of the local log that is sent to peers. The instance is replaced only when its content changes.</summary>
     public HistoryClaim Claim { get; private set; } = HistoryClaim.Empty;
 
     /// <summary>The conflict that an operator has to resolve, or null.</summary>
     public HistoryConflict? Conflict { get; private set; }
 
-    /// <summary>Once this is set, the driver must replace this member with an empty one.</summary>
+    /// <summary>Set when the local history has lost to another history. The driver must then discard this member's state and rejoin.</summary>
     public HistoryYield? Yield { get; private set; }
 
-    /// <summary>Whether this member leads a history without an id, and has to call <see cref="AssignId"/>.</summary>
+    /// <summary>Whether this member is the leader of a history without an id, so that the driver must call <see cref="AssignId"/>.</summary>
     /// <remarks>
-    /// An existing group waits until all its voters can store the id. Otherwise a later leader would not learn it, and would create
-    /// another.
+    /// After an upgrade, the id is assigned only once all voters support history ids. Otherwise a later leader could miss the id and create
+    /// a second one.
     /// </remarks>
     public bool NeedsId => _history is null && core.Role == RaftRole.Leader && core.Voters.Count > 0
         && (_candidate is not null || (core.Committed.Term == core.Term && core.Voters.All(HasClaim)));
 
-    /// <summary>Whether the driver has to call <see cref="RecordTime"/>. Ordinary steps do not need the wall clock.</summary>
+    /// <summary>Whether the driver must call <see cref="RecordTime"/>. This avoids reading the wall clock in every step.</summary>
     public bool NeedsTime => (_hasWrites && _history is { AwaitsFirstWrite: true }) || (_servingSince == 0 && IsServing);
 
     private bool IsServing => core.Voters.Count > 0 && core.ReachesQuorum;
@@ -56,7 +60,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     /// <summary>Whether Raft may exchange messages on a bond.</summary>
     public bool IsOpen(PeerId peer, long bond) => Find(peer, bond) is { IsHidden: false };
 
-    /// <summary>Registers a bond, with the claim of its handshake if the peer's release sends one. Returns whether Raft may learn of the bond.</summary>
+    /// <summary>
+    /// Registers a new bond and the claim from its handshake, which is null for earlier releases. Returns whether the bond may be passed to
+    /// Raft.
+    /// </summary>
     public bool Admit(long bond, GroupMember member, bool isVoter, HistoryClaim? claim, TimeSpan now, RaftEffects effects)
     {
         var peer = _peers[member.PeerId] = new Peer(bond, member, isVoter) { Claim = claim, IsNew = true };
@@ -72,7 +79,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         Reevaluate(now, effects);
     }
 
-    /// <summary>Handles a claim, or passes any other message to Raft unless it comes from another history.</summary>
+    /// <summary>Handles a claim message. Other messages are passed to Raft if the sender is not hidden.</summary>
     public void Receive(PeerId from, long bond, ReadOnlyMemory<byte> message, TimeSpan now, RaftEffects effects)
     {
         if (Find(from, bond) is not { } peer)
@@ -91,7 +98,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             if (effects.OtherHistoryOf is not null)
                 OnSecondHistory(from, now, effects);
             else if (_history is null)
-                Refresh(now, effects); // the first message of a leader decides which history this member joins
+                Refresh(now, effects); // a member without a history adopts the history of the first leader that it follows
         }
     }
 
@@ -102,7 +109,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             Reevaluate(now, effects);
     }
 
-    /// <summary>Updates the claim at the end of a step. A follower repeats its leader's serving time, which therefore survives a rolling update.</summary>
+    /// <summary>
+    /// Updates the claim at the end of a step. Followers copy the leader's <see cref="HistoryClaim.ServingSince"/>, so that the value
+    /// survives a rolling update.
+    /// </summary>
     public void EndStep(TimeSpan now, RaftEffects effects)
     {
         Refresh(now, effects);
@@ -117,7 +127,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             CheckLeader(leader.Member, now, effects);
     }
 
-    /// <summary>Records the time of the first write and of the start of the present quorum.</summary>
+    /// <summary>Records the wall-clock time of the first write, and the time at which the group gained its current quorum.</summary>
     public void RecordTime(DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
         if (_hasWrites)
@@ -133,7 +143,9 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         Reevaluate(now, effects);
     }
 
-    /// <summary>Makes this member the only voter of a new history. Returns the reason as a clause if that is refused.</summary>
+    /// <summary>
+    /// Makes this member the only voter of a new history. Returns null on success, or a sentence fragment that explains the refusal.
+    /// </summary>
     public string? Recover(RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
         if (IsFenced || Yield is not null)
@@ -148,13 +160,16 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return null;
     }
 
-    /// <summary>Makes the members of other histories yield to this one. Returns the reason as a clause if that is refused.</summary>
+    /// <summary>
+    /// Applies an operator's decision to keep the local history and discard <paramref name="rivals"/>. Returns null on success, or a
+    /// sentence fragment that explains the refusal.
+    /// </summary>
     public string? Keep(IReadOnlyCollection<UniqueId> rivals, RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
         if (!Claim.IsEstablished || Yield is not null || core.IsUnloaded)
             return "this node has no copy of the data";
 
-        // A disk that would have yielded to a discarded history must yield to this one instead.
+        // Also supersede every history that the discarded histories had superseded, in case a node returns with such an old data directory.
         var inherited = _peers.Values.Select(static peer => peer.Claim?.History).OfType<GroupHistory>()
             .Where(history => rivals.Contains(history.Id)).SelectMany(static history => history.Superseded);
         var kept = (_history ?? GroupHistory.Assigned(UniqueId.Random(random), time)).Supersede(rivals);
@@ -165,7 +180,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return null;
     }
 
-    /// <summary>The frames for the peers that do not have the current claim, or null if all of them have it.</summary>
+    /// <summary>Returns the frames that send the current claim to the peers that do not have it yet, or null if nothing has changed.</summary>
     public List<OutgoingFrame>? TakeClaims()
     {
         if (!_hasUnsentClaims)
@@ -177,7 +192,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return frames;
     }
 
-    /// <summary>Handles proof that a leader has another history, although no claim has shown that.</summary>
+    /// <summary>Handles a leader whose Raft messages prove that it has a different history, although the claims did not reveal this.</summary>
     private void OnSecondHistory(PeerId leader, TimeSpan now, RaftEffects effects)
     {
         effects.OtherHistoryOf = null;
@@ -188,8 +203,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         Reevaluate(now, effects);
     }
 
-    // A second leader of one term proves a second bootstrap, whose entries have the same terms and indices. The learner may never come online
-    // under that leader, because its own log can be longer.
+    // Two different leaders in the same term prove that the group was bootstrapped twice, with overlapping terms and indices. A learner
+    // checks this without waiting to come online, because it may never do so if its log is longer than the new leader's log.
     private void CheckLeader(GroupMember leader, TimeSpan now, RaftEffects effects)
     {
         if (_followed?.Term == core.Term && _followed?.Leader != leader)
@@ -215,7 +230,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             var leader = core.Leader is { } id && _peers.TryGetValue(id, out var peer) && peer is { IsHidden: false, IsNew: false }
                 && peer.Claim is { } claim && IsConnectable(HistoryRule.Compare(Claim, self, claim, peer.Member)) ? claim.History : null;
 
-            // A member with committed entries needs proof that they belong to that history, which is a common voter.
+            // Only a member without committed entries adopts the leader's history here. Other members need a shared voter as proof (see
+            // ApplyClaim).
             _history ??= Claim.IsEstablished ? null : leader;
             _hasWrites = _hasWrites || _writes.FindsWrite(core.Committed.Index, leaderReportsWrites: leader is not null);
         }
@@ -232,7 +248,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return _hasUnsentClaims = true;
     }
 
-    // Every leader that commits the same bootstrap entry derives the same id, and the incarnations in the entry make that id random.
+    // Hashing the bootstrap entry gives every leader the same id. The id is unique, because the entry contains the voters' random
+    // incarnation ids.
     private UniqueId? IdOfBootstrapEntry() => log.TryGet(LogIndex.One, out var entry) ? UniqueId.Hash(entry.Bytes.Span) : default(UniqueId?);
 
     private static bool IsConnectable(HistoryRelation relation) => relation is HistoryRelation.Compatible or HistoryRelation.Same;
@@ -247,7 +264,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         }
         while (TryUpdateClaim());
 
-        // The member must not acknowledge anything between the decision and the end of the step.
+        // If the local history has lost, fence the core immediately, so that it acknowledges nothing during the rest of this step.
         Yield ??= _peers.Values.FirstOrDefault(MustYieldTo) is { } winner ? YieldTo(winner) : null;
         var isStopped = IsFenced || Yield is not null;
         core.SetFenced(isStopped, now, effects);
@@ -274,7 +291,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             _history = _history?.Fence(history.Id);
     }
 
-    // A learner cannot keep a history alive. Its claim therefore stops no voter, and it follows the voters that remain.
+    // Learners alone cannot serve a history. A learner's claim therefore counts only if it explicitly supersedes the local history, and a
+    // learner that has no voter of its own history adopts the history of another voter.
     private bool MustYieldTo(Peer peer) => peer.Relation == HistoryRelation.Superseded
         || (peer.IsVoter && peer.Relation == HistoryRelation.Unused)
         || (peer.IsVoter && !core.IsVoter && IsOrphanedLearner(peer));
@@ -285,8 +303,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private void Connect(Peer peer, bool isAllowed, TimeSpan now, RaftEffects effects)
     {
-        // Raft needs every message of a bond, so a hidden bond is reconnected instead of unhidden. A peer that sends no claims is
-        // disconnected instead of hidden, because it would not notice the change otherwise.
+        // Raft has missed the messages of a hidden bond, so such a bond is closed and reconnected instead of being made visible again. A
+        // peer that sends no claims is disconnected instead of hidden, because it could not tell that it is being ignored.
         if (isAllowed ? peer.IsHidden : peer is { IsHidden: false, IsNew: false, Claim: null })
             Close(peer, CloseCode.Cancelled, now, effects);
         else if (!isAllowed)
@@ -313,14 +331,14 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
         public bool IsVoter => isVoter;
 
-        /// <summary>The peer's last claim; null if its release sends none.</summary>
+        /// <summary>The peer's last claim, or null if the peer runs a release that sends no claims.</summary>
         public HistoryClaim? Claim { get; set; }
 
         public HistoryClaim? Sent { get; set; }
 
         public HistoryRelation Relation { get; set; }
 
-        /// <summary>Whether the bond is being admitted, so that Raft does not know it yet.</summary>
+        /// <summary>Whether <see cref="Admit"/> is still running for this bond, so that Raft does not know the bond yet.</summary>
         public bool IsNew { get; set; }
 
         public bool IsHidden { get; set; }

@@ -1,6 +1,9 @@
 namespace Mosaik.Groups.Protocol.Histories;
 
-/// <summary>Decides how the logs of two members relate (docs/protocol/histories.md#comparing-claims). Both members reach mirrored results.</summary>
+/// <summary>
+/// Decides whether two members share a history, and if not, which history wins (docs/protocol/histories.md#comparing-claims). A history is
+/// an independent log, started by a bootstrap, restore or recovery. The rules are symmetric, so both members agree on the outcome.
+/// </summary>
 internal static class HistoryRule
 {
     public static HistoryRelation Compare(HistoryClaim own, GroupMember self, HistoryClaim other, GroupMember peer)
@@ -12,7 +15,8 @@ internal static class HistoryRule
         if (own.Id == other.Id)
             return own.History is null ? HistoryRelation.Compatible : HistoryRelation.Same;
 
-        // An incarnation is random and belongs to one log, so a common voter proves a common history.
+        // Each voter has a random incarnation id that is used with only one log. A voter in both voter sets therefore proves that the logs
+        // are related.
         var sharesVoter = own.Voters.Intersect(other.Voters).Any();
         var isOlder = own.History is null || (other.History is { } rival && own.History.IsOlderThan(rival));
         var (wins, loses) = (Supersedes(own, other, sharesVoter), Supersedes(other, own, sharesVoter));
@@ -21,21 +25,25 @@ internal static class HistoryRule
         if (sharesVoter && (PredatesIds(own) || PredatesIds(other)))
             return HistoryRelation.Same;
 
-        // A member that was absent while its group got an id cannot prove that it belongs to the group, and must still be able to return.
+        // A member that was offline when its upgraded group was assigned an id cannot prove that it shares the history. Allow it to rejoin
+        // anyway.
         if (PredatesIds(own) && PredatesIds(other) && (own.History is null || other.History is null))
             return HistoryRelation.Compatible;
         if (own.HasWrites && other.HasWrites)
             return isOlder ? HistoryRelation.Older : HistoryRelation.Younger;
 
-        // If neither history has writes, a forgotten disk must not displace a group that works.
+        // A history with writes wins. If neither has writes, the history with a quorum wins, so that a node with an old, unused data
+        // directory cannot replace a running group. Otherwise the older history wins.
         var prevails = own.HasWrites != other.HasWrites ? own.HasWrites : own.HasQuorum != other.HasQuorum ? own.HasQuorum : isOlder;
         return prevails ? HistoryRelation.Prevails : HistoryRelation.Unused;
     }
 
     private static bool PredatesIds(HistoryClaim claim) => claim.History is null or { IsAssigned: true };
 
-    // A voter whose bootstrap entry has lost an ordinary race cannot be elected, and Raft replaces that entry.
-    // The origin of a group that predates ids is not a hash, so it proves nothing against a log with writes.
+    // A member whose uncommitted bootstrap entry does not match the group's origin can still join in two cases. (1) It has writes and the
+    // group predates history ids. The origin is then random instead of a hash of the bootstrap entry, so the mismatch proves nothing. (2)
+    // It is one of the group's voters, and another voter's concurrent bootstrap entry was committed instead. It cannot win an election, and
+    // Raft will overwrite its entry.
     private static bool CanJoin(HistoryClaim joining, GroupMember member, HistoryClaim group) =>
         joining.Candidate is not { } candidate || group.History is null || candidate == group.History.Origin
         || (joining.HasWrites && group.History.CreatedAt == 0)
@@ -46,11 +54,12 @@ internal static class HistoryRule
         if (one.History is not { } history)
             return false;
 
-        // A restore that is started beside a healthy cluster, for example as a rehearsal, must not roll that cluster back.
+        // Restoring a backup while the original cluster is still serving, for example to test the backup, must not roll that cluster back.
         if (history.IsUnconfirmedRestore && (history.FencedBy == other.Id || (other.ServingSince > 0 && other.ServingSince < history.StartedAt)))
             return false;
 
-        // A predecessor that had no id, or has lost it in a rollback, is recognized by its term, which a recovery leaves far behind.
+        // The history from before a recovery cannot be recognized by id if it never had one, or lost it in a downgrade. Compare terms
+        // instead: a recovery jumps to a much higher term, so the earlier history's last term is below RecoveryTerm.
         var isBeforeRecovery = (history.CreatedAt == 0 || sharesVoter) && other.LastTerm < history.RecoveryTerm;
         var supersedesUnnamed = history.Superseded.Contains(GroupHistory.Unnamed);
         return other.History is null
@@ -59,7 +68,10 @@ internal static class HistoryRule
     }
 }
 
-/// <summary>How the local history relates to that of a peer. Raft connects the two members only in the first two cases.</summary>
+/// <summary>
+/// How the local history relates to a peer's history. The members exchange Raft messages only for <see cref="Compatible"/> and
+/// <see cref="Same"/>.
+/// </summary>
 internal enum HistoryRelation
 {
     /// <summary>One of the members has no history yet, or nothing shows that the histories differ.</summary>
@@ -68,18 +80,18 @@ internal enum HistoryRelation
     /// <summary>The members have the same history.</summary>
     Same,
 
-    /// <summary>The peer has to yield.</summary>
+    /// <summary>The local history wins, and the peer must discard its log.</summary>
     Prevails,
 
-    /// <summary>The local member has to yield, because the peer's history has replaced its own.</summary>
+    /// <summary>The local member must discard its log, because the peer's history explicitly replaces the local history.</summary>
     Superseded,
 
-    /// <summary>The local member has to yield, because its history has no writes.</summary>
+    /// <summary>The local member must discard its log, because the log contains no writes.</summary>
     Unused,
 
-    /// <summary>Both histories have writes, and the local one keeps serving.</summary>
+    /// <summary>Both histories have writes. The local history is older and keeps serving.</summary>
     Older,
 
-    /// <summary>Both histories have writes, and the local one is fenced.</summary>
+    /// <summary>Both histories have writes. The local history is younger and must stop serving (it is fenced).</summary>
     Younger,
 }

@@ -2,15 +2,22 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Protocol.Histories;
 
-/// <summary>Finds the first write in a log. An uncommitted write counts, because another member may have acknowledged it.</summary>
+/// <summary>
+/// Detects whether a log contains any application write. Entries above the local commit index count too, because another member may already
+/// have acknowledged them.
+/// </summary>
 internal sealed class WriteDetector(ILogStore log, IRaftMachine machine)
 {
     private LogCursor _last;
     private LogIndex _checked;
 
-    /// <summary>Whether the entries that were added since the last call contain a write, or may contain one.</summary>
-    /// <param name="committed">The commit index. Later entries may be replaced, so they are read again.</param>
-    /// <param name="leaderReportsWrites">Whether the leader reports writes, so that a snapshot need not be assumed to contain one.</param>
+    /// <summary>
+    /// Whether the entries added since the last call contain a write. Also true if unchecked entries were compacted into a snapshot.
+    /// </summary>
+    /// <param name="committed">The commit index. Entries after it may still be replaced, so the next call checks them again.</param>
+    /// <param name="leaderReportsWrites">
+    /// Whether the leader tells this member if the group has writes. If so, a snapshot is not assumed to contain a write.
+    /// </param>
     public bool FindsWrite(LogIndex committed, bool leaderReportsWrites)
     {
         if (log.Last == _last)

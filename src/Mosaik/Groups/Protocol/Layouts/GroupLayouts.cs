@@ -4,11 +4,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Layouts;
 
-/// <summary>The layouts of the types with which this release has opened a group or collection (docs/protocol/layouts.md#groups).</summary>
+/// <summary>
+/// The layouts (serialization schemas) of the types that this node uses for a group or collection (docs/protocol/layouts.md#groups).
+/// </summary>
 /// <param name="Data">The types in the log: the commands of a group, or the keys and values of a collection.</param>
 internal sealed record GroupLayouts(Layout Data)
 {
-    /// <summary>The largest encoding of a layout. In Base64 it fits the file <c>group</c>, of which 64 KiB are read.</summary>
+    /// <summary>
+    /// The maximum size of an encoded layout. Its Base64 form must fit into the group's metadata file, which is limited to 64 KiB.
+    /// </summary>
     public const int MaxBytes = 40 * 1024;
 
     private const string CommandRole = "command";
@@ -16,12 +20,15 @@ internal sealed record GroupLayouts(Layout Data)
     /// <summary>The layout of the queries; null if it is not known.</summary>
     public Layout? Query { get; private init; }
 
-    /// <summary>The layout of their results; null if it is not known.</summary>
+    /// <summary>The layout of the query results; null if it is not known.</summary>
     public Layout? Result { get; private init; }
 
     private IReadOnlyList<PostcardConverter?> Converters { get; init; } = [];
 
-    /// <summary>The layouts of a state machine; null if its commands are <see cref="Unit"/>, or have a codec or converter of their own.</summary>
+    /// <summary>
+    /// Returns the layouts of a state machine's types, or null if the command type is <see cref="Unit"/> or uses a custom codec or
+    /// converter.
+    /// </summary>
     public static GroupLayouts? Of<TCommand, TQuery, TResult>(IDatumCodec<TCommand> commands, IDatumCodec<TQuery> queries, IDatumCodec<TResult> results)
     {
         if (commands is ReadBackCodec<TCommand> { Inner: JsonDatumCodec<TCommand> json })
@@ -35,10 +42,15 @@ internal sealed record GroupLayouts(Layout Data)
             : new GroupLayouts(data) { Converters = builder.Converters, Query = LayoutOf(queries), Result = LayoutOf(results) };
     }
 
-    /// <summary>Returns the parts of this release's commands that a compatible member cannot read, or null if there are none.</summary>
+    /// <summary>
+    /// Returns the parts of the local command type that an otherwise compatible member cannot read, or null if it can read everything.
+    /// </summary>
     public LayoutGap? FindGap(LayoutClaim member) => LayoutGap.Between(Data, Converters, member.Data, CommandRole);
 
-    /// <summary>Why a leader would misread this node's queries, or this node its results; null if neither would.</summary>
+    /// <summary>
+    /// Checks that the leader can read this node's queries, and that this node can read the leader's results. Returns a description of the
+    /// problem, or null.
+    /// </summary>
     public string? FindQueryConflict(LayoutClaim leader) =>
         Result is not null && leader.Result is not null && Result.FindConflict(leader.Result) is { } results ? $"its result type is incompatible. {results}"
         : Query is not null && leader.Query?.FindConflict(Query) is { } queries ? $"its query type is incompatible. As seen by the leader: {queries}"

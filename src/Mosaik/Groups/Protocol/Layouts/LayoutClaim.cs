@@ -4,10 +4,14 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Groups.Protocol.Layouts;
 
-/// <summary>The type layouts that a member announces in a bond handshake (docs/protocol/layouts.md#groups).</summary>
-/// <param name="Data">The layout of the sender's release, including the fields that it has recorded from other releases.</param>
+/// <summary>
+/// The layouts (serialization schemas) that a member announces in the handshake with another member (docs/protocol/layouts.md#groups).
+/// </summary>
+/// <param name="Data">
+/// The layout of the sender's log entries, including fields that the sender has learned from other versions of the application.
+/// </param>
 /// <param name="Progress">Whether the sender has bootstrapped and has log entries.</param>
-/// <param name="Members">The number of members that the sender is bonded with, plus itself.</param>
+/// <param name="Members">The number of members that the sender is connected to, plus one for the sender.</param>
 internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Members)
 {
     /// <inheritdoc cref="GroupLayouts.Query"/>
@@ -16,7 +20,10 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     /// <inheritdoc cref="GroupLayouts.Result"/>
     public Layout? Result { get; init; }
 
-    /// <summary>Reads a claim; null if this release cannot. Bytes after the last field are left to later releases.</summary>
+    /// <summary>
+    /// Decodes the announcement, or returns null if it is malformed or unsupported. Trailing bytes are ignored, so that later releases can
+    /// add fields.
+    /// </summary>
     public static LayoutClaim? Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new PostcardReader(bytes);
@@ -40,8 +47,9 @@ internal sealed record LayoutClaim(Layout Data, LocalProgress Progress, int Memb
     }
 
     /// <summary>
-    /// Whether this member must suspend the group because of an incompatible member. The member with less progress yields. Without a
-    /// quorum, both may have bootstrapped, and the smaller side yields. With a quorum, that side has no leader anyway.
+    /// Whether this member must suspend the group, given that its types are incompatible with <paramref name="other"/>. The member with
+    /// less progress is suspended. On a tie in Available mode, the side with fewer members is suspended. Quorum-based groups need no
+    /// tie-break, because the smaller side cannot elect a leader.
     /// </summary>
     public bool YieldsTo(LayoutClaim other, bool requiresQuorum) =>
         Progress < other.Progress || (Progress == other.Progress && !requiresQuorum && Members < other.Members);

@@ -3,14 +3,17 @@ using Mosaik.Postcard.Layouts;
 
 namespace Mosaik.Groups.Protocol.Layouts;
 
-/// <summary>The layout that describes all entries a member may hold, whichever release wrote them. Immutable.</summary>
-/// <param name="Layout">The layout of this release, plus the fields that only other releases have.</param>
+/// <summary>
+/// The combined layout (serialization schema) of all log entries that a member may hold, across all application versions that wrote them.
+/// Immutable.
+/// </summary>
+/// <param name="Layout">The running version's layout, plus the fields that only other versions have.</param>
 internal sealed record LayoutRecord(Layout Layout)
 {
-    /// <summary>The value of the line <c>layout</c> in the file <c>group</c>.</summary>
+    /// <summary>The layout in Base64, as it is stored in the group's metadata file.</summary>
     public string Text => Convert.ToBase64String(Layout.Encoded.Span);
 
-    /// <summary>Reads that line; null if this release cannot.</summary>
+    /// <summary>Parses a value of <see cref="Text"/>. Returns null if it is malformed or unsupported.</summary>
     public static Layout? Parse(string text) => Base64.IsValid(text) ? Layout.Decode(Convert.FromBase64String(text)) : null;
 
     /// <summary>

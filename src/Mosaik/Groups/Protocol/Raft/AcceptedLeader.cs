@@ -4,56 +4,64 @@ using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>A follower's state for the leader that it follows in one term: whether the logs match, the catch-up, and the next response.</summary>
+/// <summary>
+/// A follower's state for its leader in one term: whether their logs match, any running catch-up, and the next response to send.
+/// </summary>
 internal sealed class AcceptedLeader(GroupMember member, Term term)
 {
     public GroupMember Member { get; } = member;
 
     public Term Term { get; } = term;
 
-    /// <summary>When the leader was last heard; <see cref="TimeSpan.MinValue"/> once its bond has closed.</summary>
+    /// <summary>When the last message from the leader arrived, or <see cref="TimeSpan.MinValue"/> once the connection has closed.</summary>
     public TimeSpan HeardAt { get; set; }
 
-    /// <summary>Majority: the highest ReadIndex round that the leader has sent.</summary>
+    /// <summary>In Majority mode, the highest ReadIndex round that the leader has sent.</summary>
     public ulong HighestRound { get; set; }
 
-    /// <summary>Whether the leader lacks entries that are committed here and not rolled back yet. Nodes that may lead refuse such a leader.</summary>
+    /// <summary>
+    /// Whether the leader lacks entries that this node has committed and not rolled back. A node that is eligible for leadership rejects
+    /// such a leader.
+    /// </summary>
     public bool IsBehind { get; set; }
 
-    /// <summary>Whether the local log is known to match the leader's.</summary>
+    /// <summary>Whether the local log is known to match the leader's log.</summary>
     public bool IsVerified { get; set; }
 
-    /// <summary>Whether the last stage of a catch-up stopped short of the leader's commit index.</summary>
+    /// <summary>Whether the most recent catch-up stage finished below the leader's commit index.</summary>
     public bool IsLagging { get; set; }
 
-    /// <summary>While quiescent, whether this follower last reported that it counts toward the quorum. Null if it expects heartbeats.</summary>
+    /// <summary>
+    /// Null unless the group is quiescent (idle, with Raft heartbeats paused). Otherwise, whether this follower last reported that it
+    /// counts toward the quorum.
+    /// </summary>
     public bool? QuiescentAsVoter { get; set; }
 
-    /// <summary>The running catch-up; null if the log matches the leader's or has not been compared yet.</summary>
+    /// <summary>The running catch-up; null if the log matches the leader's log or has not been compared yet.</summary>
     public CatchUp? CatchUp { get; set; }
 
-    /// <summary>The time up to which the last coalesced heartbeat counts as contact with the leader.</summary>
+    /// <summary>The time until which the last connection-level heartbeat counts as contact with the leader.</summary>
     public TimeSpan? CoveredUntil { get; set; }
 
-    /// <summary>The response to send at the end of the step.</summary>
+    /// <summary>The response to send at the end of the current event loop iteration.</summary>
     public Response? Pending { get; private set; }
 
     /// <summary>The index of the latest response. While the log is verified, this is the match index.</summary>
     public ulong ReportedIndex { get; private set; }
 
-    /// <summary>A response that was sent with a lower index, because the remaining entries were not durable yet.</summary>
+    /// <summary>The complete response to send once its entries are durable. So far, only the durable prefix has been acknowledged.</summary>
     public Response? DeferredResponse { get; set; }
 
     /// <summary>Queues <see cref="DeferredResponse"/> again after more entries have become durable.</summary>
     public void SendDeferredResponse() => Pending ??= DeferredResponse;
 
-    /// <summary>Queues a response. Responses are cumulative, so only the last one of a step is sent.</summary>
+    /// <summary>Queues a response, replacing any unsent response. This is safe because responses are cumulative.</summary>
     public void QueueResponse(BondView bond, ulong index, Vote vote) => Pending = new Response(bond, ReportedIndex = index, vote);
 
     /// <summary>Clears the queued response once it has been sent.</summary>
     public void OnResponseSent() => Pending = null;
 
-    /// <summary>Stops following the leader. Drops the catch-up, so that keeping this object costs little memory.</summary>
+    /// <summary>Stops following the leader. Releases the catch-up state to free its memory, because this object may be retained.</summary>
     public void End() => (CatchUp, IsVerified) = (null, false);
 
     [StructLayout(LayoutKind.Auto)]

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The open bonds, sorted by peer id so that iteration is deterministic.</summary>
+/// <summary>A group's open bonds (connections to other members), sorted by peer id so that iteration is deterministic.</summary>
 internal sealed class BondTable
 {
     private readonly List<BondView> _bonds = [];
@@ -12,10 +12,10 @@ internal sealed class BondTable
     /// <summary>The number of the most recently added bond, even if it has closed since.</summary>
     public long Newest { get; private set; }
 
-    /// <summary>Whether a bonded member has shown that it has log entries.</summary>
+    /// <summary>Whether any connected member is known to have log entries.</summary>
     public bool AnyHasLog => _bonds.Exists(static bond => bond.HasLog);
 
-    /// <summary>Whether no bonded member is a Rust node or of a release without pre-vote.</summary>
+    /// <summary>Whether all connected members support pre-vote. Rust nodes and earlier releases do not.</summary>
     public bool AllSupportPreVote => _bonds.TrueForAll(static bond => bond.SupportsPreVote);
 
     public List<BondView>.Enumerator GetEnumerator() => _bonds.GetEnumerator();
@@ -34,7 +34,10 @@ internal sealed class BondTable
     /// <summary>Whether a bond with this peer id and incarnation exists.</summary>
     public bool Contains(GroupMember member) => Find(member) is not null;
 
-    /// <summary>Whether this incarnation is bonded as a voter. A member with a disk may restart as a learner.</summary>
+    /// <summary>
+    /// Whether the member is connected with the voter role. The role can change, because a member with a data directory may restart as a
+    /// learner.
+    /// </summary>
     public bool HasVoter(GroupMember member) => Find(member) is { IsVoter: true };
 
     public void Add(BondView bond)

@@ -5,21 +5,21 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The core's state for one bond, which is the authenticated connection with another member.</summary>
+/// <summary>The Raft core's state for one bond, which is the authenticated connection to another member.</summary>
 internal sealed class BondView(long number, GroupMember member, bool isExtended, bool isVoter, BondTraits traits = BondTraits.None)
 {
-    /// <summary>The id by which outgoing frames address the bond. It is unique in the group, and later bonds have higher numbers.</summary>
+    /// <summary>The id used to address frames to this bond. It is unique in the group, and newer bonds have higher numbers.</summary>
     public long Number => number;
 
     public PeerId Peer => Member.PeerId;
 
-    /// <summary>The peer id and incarnation. A legacy peer has no incarnation.</summary>
+    /// <summary>The peer id and incarnation. The incarnation is set only if <see cref="IsExtended"/> is true.</summary>
     public GroupMember Member { get; } = member;
 
-    /// <summary>Whether the peer understands trailing TLVs; false for a legacy peer, such as a Rust node.</summary>
+    /// <summary>Whether the peer supports the .NET protocol extensions (extra fields at the end of messages). False for Rust nodes.</summary>
     public bool IsExtended { get; } = isExtended;
 
-    /// <summary>Majority: whether the peer announced the role Voter.</summary>
+    /// <summary>In Majority mode, whether the peer announced the role Voter.</summary>
     public bool IsVoter { get; } = isVoter;
 
     /// <inheritdoc cref="BondTraits.SupportsBootstrapQuorum"/>
@@ -46,21 +46,24 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <inheritdoc cref="BondTraits.Reduction"/>
     public bool SupportsReduction => (traits & BondTraits.Reduction) != BondTraits.None;
 
-    /// <summary>The peer's last pre-vote request, if this node ignored it because it still heard the leader.</summary>
+    /// <summary>The peer's last pre-vote request, if this node ignored it because the leader still appeared to be alive.</summary>
     public (PreVote Request, TimeSpan At)? IgnoredPreVote { get; set; }
 
-    /// <summary>Whether the peer led until its port closed or a quorum stopped hearing it, and has sent nothing since.</summary>
+    /// <summary>
+    /// Whether the peer is a former leader that was detected as failed, because its port was closed or a quorum lost contact with it.
+    /// Cleared when the peer sends a message.
+    /// </summary>
     public bool IsFailedLeader { get; set; }
 
     /// <summary>The peer's voter count and zone.</summary>
     public MemberProfile Profile { get; init; }
 
     /// <summary>
-    /// The phase of the peer's departure. It is stored per bond, so that a member that restarts from its disk is not affected.
+    /// The progress of the peer's graceful departure. It is stored per bond, so it is reset when the same member restarts and reconnects.
     /// </summary>
     public DeparturePhase Departure { get; set; }
 
-    /// <summary>When the peer's announcement of its departure arrived.</summary>
+    /// <summary>When the peer announced that it is leaving.</summary>
     public TimeSpan AnnouncedAt { get; set; }
 
     /// <summary>Whether the leaving peer has reported that its shutdown timeout is about to expire.</summary>
@@ -69,18 +72,23 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <summary>Whether the peer has the role Voter and is not leaving.</summary>
     public bool IsStayingVoter => IsVoter && Departure == DeparturePhase.None;
 
-    /// <summary>On a leader, the index that the peer has reported since quiescence last ended; null if it has not, or has denied.</summary>
+    /// <summary>
+    /// On the leader, the log index in the peer's latest response. Null if the peer rejected the request, or has not responded since the
+    /// group last woke from quiescence (the idle state without Raft heartbeats).
+    /// </summary>
     public ulong? ReportedIndex { get; set; }
 
-    /// <summary>On a leader, when the peer was last known to hear the leader.</summary>
+    /// <summary>On the leader, the last time at which the peer confirmed that it receives the leader's messages.</summary>
     public TimeSpan AnsweredAt { get; set; }
 
-    /// <summary>Majority: whether the peer has shown that its log is not empty. This stays true while the peer's process lives.</summary>
+    /// <summary>
+    /// In Majority mode, whether the peer is known to have a nonempty log. Once true, this holds until the peer's process exits.
+    /// </summary>
     public bool HasLog { get; set; }
 
     /// <summary>
-    /// Whether the peer, as leader of the current term, is known to share this node's history, even where index and term cannot prove it. This
-    /// holds for one term only, because a deposed leader may adopt another history.
+    /// Whether the peer is the current leader and its log is known to come from the same bootstrap as the local log, which index and term
+    /// alone cannot always prove. Reset in each term, because a deposed leader may adopt another log.
     /// </summary>
     public bool SharesBootstrap { get; set; }
 
@@ -90,7 +98,7 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// <summary>Whether the bond closed with a leave notification.</summary>
     public bool HasDeparted { get; set; }
 
-    /// <summary>After the bond has closed, when its last bytes arrived; null means at the time it closed.</summary>
+    /// <summary>For a closed bond, when data was last received. If null, the time of closing is used.</summary>
     public TimeSpan? LastHeardAt { get; set; }
 
     /// <summary>The peer's side of a partition, as described in its last heartbeat.</summary>
@@ -103,27 +111,31 @@ internal enum BondTraits
 {
     None = 0,
 
-    /// <summary>The peer supports bootstrapping with more than n voters, by the rules of <see cref="Voting.BootstrapQuorum"/>.</summary>
+    /// <summary>
+    /// The peer supports bootstrapping when more voters are present than configured (see <see cref="Voting.BootstrapQuorum"/>).
+    /// </summary>
     SupportsBootstrapQuorum = 1,
 
-    /// <summary>The peer has a disk. In Majority, it acknowledges only durable entries and restarts as the same member.</summary>
+    /// <summary>The peer has a disk. In Majority mode, it acknowledges only durable entries and restarts as the same member.</summary>
     Durable = 2,
 
-    /// <summary>The peer had seen no term, in this run or an earlier one.</summary>
+    /// <summary>At the time of the handshake, the peer had never observed a Raft term in this group.</summary>
     New = 4,
 
     /// <summary>The peer is new, and starts an <see cref="Voting.EarlyElection"/> if it can.</summary>
     Eager = 8,
 
-    /// <summary>The connection has a coalesced heartbeat (pulse), which can replace Raft heartbeats and their responses.</summary>
+    /// <summary>The connection has one heartbeat (a pulse) for all groups, which can replace Raft heartbeats and their responses.</summary>
     Pulsed = 16,
 
-    /// <summary>The peer announces its departure and, as a leader, releases leaving members.</summary>
+    /// <summary>
+    /// The peer notifies other members before it leaves. As the leader, it also tells a departing member when that member may disconnect.
+    /// </summary>
     AnnouncesDeparture = 32,
 
     /// <summary>The peer understands the pre-vote messages.</summary>
     PreVote = 64,
 
-    /// <summary>The peer applies the rules of <see cref="Voting.Reduction"/>.</summary>
+    /// <summary>The peer supports the quorum rules for a temporarily reduced voter set (see <see cref="Voting.Reduction"/>).</summary>
     Reduction = 128,
 }

@@ -3,29 +3,33 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// Tracks which bootstrap wrote the local entries of term 1, and therefore whether Raft's log matching property holds: that equal index and term
-/// identify the same entry (docs/protocol/groups.md#terms-and-lineage).
+/// Tracks whether Raft's log matching property holds, meaning that an index and a term identify the same entry on all members. In Available
+/// mode, a group can be bootstrapped more than once, and every bootstrap writes entries in term 1. A lineage id records which bootstrap
+/// wrote the local entries (docs/protocol/groups.md#terms-and-lineage).
 /// </summary>
-/// <param name="bonds">The open bonds.</param>
-/// <param name="hasSingleBootstrap">True in Majority, where a group has one bootstrap and log matching always holds.</param>
+/// <param name="bonds">The open connections to other members.</param>
+/// <param name="hasSingleBootstrap">True in Majority mode, where a group has one bootstrap and log matching always holds.</param>
 internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
 {
     /// <summary>The id of the bootstrap; null if the log has no entries of term 1, or the id is unknown.</summary>
     public UniqueId? Lineage { get; private set; }
 
-    /// <summary>Whether the group has ever had a legacy peer. Index and term then do not identify an entry.</summary>
+    /// <summary>
+    /// Whether the group has ever had a legacy peer (one without the .NET extensions, such as a Rust node). If so, log matching does not
+    /// hold.
+    /// </summary>
     public bool IsMixed { get; private set; }
 
     /// <summary>
-    /// Whether an index and this term identify the same entry on all members. Legacy peers increment terms by one, so two of them may lead the same
-    /// term, and they keep conflicting entries before those that match.
+    /// Whether log matching holds for entries of this term. Legacy peers break it in two ways: they increment terms by one, so two leaders
+    /// can share a term, and they can keep conflicting entries that precede a matching entry.
     /// </summary>
     public bool IsUnique(Term term) => hasSingleBootstrap || (term != Term.One && !IsMixed);
 
-    /// <summary>Whether the local entries of term 1 are known to equal the sender's.</summary>
+    /// <summary>Whether the local entries of term 1 are known to equal the sender's entries.</summary>
     public bool AgreesWith(BondView sender, UniqueId? lineage) =>
 
-        // Lineages decide if both are known. Otherwise the entries agree only once their bytes have been compared.
+        // Compare the lineage ids if both are known. Otherwise rely on an earlier byte-by-byte comparison of the entries.
         !IsMixed && lineage is not null && Lineage is not null ? lineage == Lineage : sender.SharesBootstrap;
 
     /// <summary>Whether a lineage is known to belong to a different bootstrap.</summary>
@@ -35,10 +39,10 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
     /// <summary>Restores the values from the hard state after a restart.</summary>
     public void Restore(UniqueId? lineage, bool isMixed) => (Lineage, IsMixed) = (lineage, isMixed);
 
-    /// <summary>Starts a new lineage, because this node leads term 1.</summary>
+    /// <summary>Starts a new lineage, because this node is the leader of term 1.</summary>
     public void Begin(GroupMember self) => Lineage = hasSingleBootstrap ? null : Raft.Lineage.Of(self);
 
-    /// <summary>Records that the local entries of term 1 are now the leader's.</summary>
+    /// <summary>Records that the local entries of term 1 now match the leader's entries.</summary>
     public void Adopt(BondView leader, UniqueId? lineage, Term term)
     {
         if (hasSingleBootstrap)
@@ -50,7 +54,7 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
             Lineage = term == Term.One ? Raft.Lineage.Of(leader.Member) : null;
     }
 
-    /// <summary>Records that the log now starts at a snapshot of the leader's history.</summary>
+    /// <summary>Records that the local log now starts at a snapshot of the leader's log.</summary>
     public void Install(BondView leader, UniqueId? lineage)
     {
         if (hasSingleBootstrap)
@@ -70,7 +74,9 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
             bond.SharesBootstrap = false;
     }
 
-    /// <summary>Records that a legacy peer has joined. A log that is already verified stays verified.</summary>
+    /// <summary>
+    /// Records that a legacy peer has joined. If the local log is already known to match the leader's log, it need not be compared again.
+    /// </summary>
     /// <param name="verified">The leader whose log is known to match the local one, or null.</param>
     public void BecomeMixed(BondView? verified)
     {

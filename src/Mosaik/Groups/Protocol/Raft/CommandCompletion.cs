@@ -2,17 +2,20 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The result of a submitted call. Every token is completed exactly once while the group runs.</summary>
+/// <summary>The result of submitting commands. While the group is running, every call gets exactly one completion.</summary>
 /// <param name="Token">Identifies the call.</param>
-/// <param name="Failure">Why the call failed; null if it was appended (feed) or committed on this node (execute).</param>
-/// <param name="Assigned">The log indices of its commands; null if none were assigned, or they are unknown.</param>
+/// <param name="Failure">
+/// Why the call failed, or null on success. Success means appended for <c>FeedAsync</c>, and committed on this node for
+/// <c>ExecuteAsync</c>.
+/// </param>
+/// <param name="Assigned">The log indices of the call's commands, or null if they are unassigned or unknown.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CommandCompletion(object Token, CommandFailure? Failure, LogRange? Assigned)
 {
     public bool IsDone => Failure is null;
 }
 
-/// <summary>The outcome of the commands of a failed call, and the reason for the failure.</summary>
+/// <summary>Describes a failed call: whether its commands may have been executed, and why it failed.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct CommandFailure(OfflineOutcome Outcome, OfflineReason Reason)
 {

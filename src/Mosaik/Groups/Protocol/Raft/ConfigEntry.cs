@@ -4,7 +4,7 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// Majority: a configuration entry, which is a log entry that sets the voter set. The static members also encode and validate the other entry kinds
+/// A log entry that defines the voter set in Majority mode. The static members also encode and validate the other entry kinds
 /// (docs/protocol/groups.md#entries-with-a-kind).
 /// </summary>
 /// <param name="Change">The kind of membership change.</param>
@@ -14,11 +14,12 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
 {
     private const int CommandBlockBytes = 32 * 1024;
 
-    // This is an operation of the kind ConfigChange, so that a version without resizing rejects the entry. That version would skip an unknown kind
-    // on its own disk, and count quorums by an outdated voter set.
+    // Marks an entry that includes the target voter count. It is encoded as an operation of ConfigChange instead of as a new entry kind, so
+    // that releases without resizing reject it. Those releases skip unknown kinds when replaying their log, and would then use an outdated
+    // voter set.
     private const byte SizedOperation = 2;
 
-    // This operation has a feature level, followed by a complete entry of a resized group.
+    // Marks a prefix that contains the feature level. A complete entry in the SizedOperation format follows the prefix.
     private const byte LevelOperation = 3;
     private const int LevelPrefixBytes = 3;
 
@@ -26,10 +27,16 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
 
     public static ReadOnlyMemory<byte> NoOp => NoOpEntry;
 
-    /// <summary>The feature level from this entry onward. Every later entry repeats it, so that snapshots contain it.</summary>
+    /// <summary>
+    /// The feature level (version of the state machine's behavior) from this entry onward. Every later configuration entry repeats it, so
+    /// that snapshots contain it.
+    /// </summary>
     public int Level { get; init; } = 1;
 
-    /// <summary>Creates the entry that makes one survivor the only voter after a permanent loss of quorum. Only an operator writes it.</summary>
+    /// <summary>
+    /// Creates the entry that makes one survivor the only voter after a permanent loss of quorum. It is written only at an operator's
+    /// request.
+    /// </summary>
     public static ConfigEntry Recovery(GroupMember survivor, ConfigEntry? previous = null) =>
         new(ConfigChangeKind.Rebuild, survivor, new VoterSet([survivor], previous?.VoterSet.TargetSize)) { Level = previous?.Level ?? 1 };
 
@@ -39,12 +46,16 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     /// <summary>The feature level that an entry carries; 1 if it carries none.</summary>
     public static int LevelOf(ReadOnlySpan<byte> entry) => entry is [(byte)EntryKind.ConfigChange, LevelOperation, > 1 and var level, ..] ? level : 1;
 
-    /// <summary>Adds commands, each prefixed with its kind byte. They share buffers, because a call may have many small commands.</summary>
+    /// <summary>
+    /// Converts commands into log entries by prefixing the kind byte. The entries share buffers, because a call may have many small
+    /// commands.
+    /// </summary>
     public static void AddCommands(ReadOnlySpan<ReadOnlyMemory<byte>> commands, List<ReadOnlyMemory<byte>> entries)
     {
         while (!commands.IsEmpty)
         {
-            // The buffers of commands never change, so a kind byte that already precedes a command can be used in place.
+            // Avoid the copy if the byte before the command in its buffer is already the kind byte. This is safe because command buffers
+            // are immutable.
             if (MemoryMarshal.TryGetArray(commands[0], out var bytes) && bytes is { Array: { } array, Offset: > 0 and var at }
                 && array[at - 1] == (byte)EntryKind.Command)
             {
@@ -71,7 +82,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         }
     }
 
-    /// <summary>Whether an entry is valid for a group of n voters, without regard to the entries before it.</summary>
+    /// <summary>Whether an entry is valid for a group with the given voter count. Consistency with earlier entries is not checked.</summary>
     public static bool IsWellFormed(ReadOnlySpan<byte> entry, int voters)
     {
         if (entry.IsEmpty)
@@ -122,7 +133,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         return buffer.AsMemory(0, writer.Position);
     }
 
-    /// <summary>Decodes a configuration entry of a group of n voters.</summary>
+    /// <summary>Decodes a configuration entry for a group with the given voter count.</summary>
     public static bool TryRead(ReadOnlySpan<byte> entry, int voters, out ConfigEntry? value)
     {
         value = null;
@@ -155,11 +166,14 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
         return true;
     }
 
-    /// <summary>Whether this entry may follow a voter set. It must differ by exactly the named member, or only in its target size.</summary>
+    /// <summary>
+    /// Whether this entry is a valid transition from the voter set <paramref name="before"/>. An ordinary change either adds or removes
+    /// exactly <see cref="Subject"/>, or keeps the same voters.
+    /// </summary>
     public bool Follows(VoterSet? before) => Change switch
     {
         ConfigChangeKind.Bootstrap => before is null,
-        ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // also the first voter set of a group that had none before
+        ConfigChangeKind.Rebuild when VoterSet.Count == 1 => true, // a recovery may follow any voter set, or none
         ConfigChangeKind.Resize or ConfigChangeKind.Activate => before is not null && before.IsSameAs(VoterSet),
         _ when before?.TargetSize != VoterSet.TargetSize => false,
         ConfigChangeKind.Add or ConfigChangeKind.Rebuild => before is not null && before.Count == VoterSet.Count - 1 && before.With(Subject).IsSameAs(VoterSet),
@@ -195,7 +209,7 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     }
 }
 
-/// <summary>How a configuration entry changes the voter set. The entries of a resized group store these numbers.</summary>
+/// <summary>How a configuration entry changes the voter set. The numeric values are persisted in log entries.</summary>
 internal enum ConfigChangeKind
 {
     /// <summary>Creates the first voter set.</summary>
@@ -210,9 +224,9 @@ internal enum ConfigChangeKind
     /// <summary>Replaces any voter set with a single member, or adds one voter to a set that is below its target size.</summary>
     Rebuild = 3,
 
-    /// <summary>Changes only the target size. The subject is the leader that decided it.</summary>
+    /// <summary>Changes only the target voter count. The entry's subject is the leader that made the change.</summary>
     Resize = 4,
 
-    /// <summary>Raises the feature level. The subject is the leader that decided it.</summary>
+    /// <summary>Raises the feature level. The entry's subject is the leader that made the change.</summary>
     Activate = 5,
 }

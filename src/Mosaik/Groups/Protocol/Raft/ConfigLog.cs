@@ -2,8 +2,11 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The configuration entries of the log. The last one takes effect when it is appended, and truncation restores the previous one.</summary>
-/// <remarks>Entries before the last committed one are dropped, because committed entries are never truncated.</remarks>
+/// <summary>
+/// Tracks the configuration entries in the Raft log. A configuration takes effect as soon as it is appended, and truncating it restores the
+/// previous configuration.
+/// </summary>
+/// <remarks>Configurations older than the last committed configuration are dropped, because a truncation can never restore them.</remarks>
 internal sealed class ConfigLog
 {
     private readonly List<(ulong Index, ConfigEntry Entry)> _entries = [];
@@ -31,7 +34,7 @@ internal sealed class ConfigLog
     /// <summary>The feature level of the last configuration entry, committed or not.</summary>
     public int Level => Last?.Level ?? 1;
 
-    /// <summary>Records an appended configuration entry. Returns false if it may not follow the current voter set.</summary>
+    /// <summary>Records an appended configuration entry. Returns false if it is not a valid transition from the current configuration.</summary>
     public bool TryAppend(ulong index, ConfigEntry entry)
     {
         // Only the first entry of the log can be the bootstrap entry.
@@ -72,7 +75,7 @@ internal sealed class ConfigLog
         return last < 0 ? null : (new LogIndex(_entries[last].Index), _entries[last].Entry);
     }
 
-    /// <summary>Advances to a commit index, and drops the entries before the last committed one.</summary>
+    /// <summary>Updates <see cref="Committed"/> for a new commit index, and drops older configurations.</summary>
     public void Commit(ulong committed)
     {
         var last = LastUpTo(committed);

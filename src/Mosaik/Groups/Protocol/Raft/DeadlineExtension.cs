@@ -11,7 +11,7 @@ internal sealed class DeadlineExtension
     /// <summary>Postpones all deadlines until the given time.</summary>
     public void Extend(TimeSpan until) => _until = until;
 
-    /// <summary>The effective deadline for an original deadline.</summary>
+    /// <summary>Returns <paramref name="deadline"/> with the current extension applied.</summary>
     public TimeSpan Of(TimeSpan deadline) =>
         _until <= deadline ? deadline : _until - deadline < MaxExtension ? _until : deadline + MaxExtension;
 }

@@ -8,7 +8,9 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// The log entries of a received message, as slices of its frame. They are validated once and decoded again during enumeration, so nothing is
 /// allocated per entry.
 /// </summary>
-/// <remarks>AppendEntries writes the term before the bytes, and log replay writes it after them.</remarks>
+/// <remarks>
+/// In AppendEntries messages, each entry's term precedes its payload. In log replay (catch-up) messages, the term follows the payload.
+/// </remarks>
 [StructLayout(LayoutKind.Auto)]
 internal readonly struct EntryBlock
 {

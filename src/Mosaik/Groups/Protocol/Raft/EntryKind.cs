@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>Majority: the first byte of every log entry (docs/protocol/groups.md#entries-with-a-kind).</summary>
+/// <summary>In Majority mode, the first byte of every log entry (docs/protocol/groups.md#entries-with-a-kind).</summary>
 internal enum EntryKind : byte
 {
     /// <summary>A command follows.</summary>
@@ -12,9 +12,11 @@ internal enum EntryKind : byte
     /// <summary>The first voter set.</summary>
     Bootstrap = 2,
 
-    /// <summary>A membership change of one voter, or any configuration entry of a resized group.</summary>
+    /// <summary>Adds or removes one voter. Once a group has been resized, all its configuration entries use this kind.</summary>
     ConfigChange = 4,
 
-    /// <summary>A voter set that restarts from one survivor after a loss of quorum, or grows back to its usual size.</summary>
+    /// <summary>
+    /// Resets the voter set to one survivor after a loss of quorum, or adds a voter while the set grows back to its configured size.
+    /// </summary>
     Rebuild = 5,
 }

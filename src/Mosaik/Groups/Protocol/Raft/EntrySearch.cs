@@ -1,12 +1,15 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>Searches a log for commands by their bytes, to resolve calls with an unknown outcome. It is valid until the log changes.</summary>
+/// <summary>
+/// Searches a log for a command's serialized bytes, to determine whether a call with an unknown outcome was appended. An instance is valid
+/// until the log changes.
+/// </summary>
 /// <param name="log">The log to search.</param>
 /// <param name="end">The last index to search.</param>
 /// <param name="hasKinds">Whether entries start with their <see cref="EntryKind"/>.</param>
 internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKinds)
 {
-    // The log is indexed lazily from its end, so that many searches cost one pass.
+    // Maps each command to its last index. The map is filled lazily from the end of the log, so all searches together need only one pass.
     private Dictionary<ReadOnlyMemory<byte>, ulong>? _lastOf;
     private ulong _unread = end.Value;
 
@@ -15,7 +18,7 @@ internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKinds)
         cursor.Index <= end && log.TryGet(cursor.Index, out var entry) && entry.Term == cursor.Term
         && CommandOf(entry) is { } found && found.Span.SequenceEqual(command.Span);
 
-    /// <summary>Whether it is certain that no entry after an index holds the command.</summary>
+    /// <summary>Whether the command provably does not appear after the index <paramref name="after"/>.</summary>
     public bool IsAbsent(LogIndex after, ReadOnlyMemory<byte> command)
     {
         _lastOf ??= new(new SameBytes());
@@ -30,7 +33,9 @@ internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKinds)
         return _lastOf.GetValueOrDefault(command) <= after.Value;
     }
 
-    /// <summary>The index of the last entry of this term or an earlier one; null if that entry has been compacted.</summary>
+    /// <summary>
+    /// Returns the index of the last entry whose term is at most <paramref name="term"/>, or null if that entry has been compacted.
+    /// </summary>
     public LogIndex? EndOf(Term term)
     {
         var index = end;

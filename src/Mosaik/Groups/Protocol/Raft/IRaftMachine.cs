@@ -2,10 +2,13 @@ using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The replicated state machine as the core sees it, with encoded commands, queries and results. Only the core's loop calls it.</summary>
+/// <summary>
+/// The Raft core's interface to the replicated state machine. Commands, queries and results are serialized. Only the group's event loop
+/// calls it.
+/// </summary>
 internal interface IRaftMachine
 {
-    /// <summary>The state machine, if it helps the group to save memory.</summary>
+    /// <summary>The state machine's optional interface for reducing memory use, or null if it is not implemented.</summary>
     ILargeState? LargeState => null;
 
     /// <summary>This node's leadership preference. The core reads it whenever it arms the election timer or answers a vote request.</summary>
@@ -19,21 +22,25 @@ internal interface IRaftMachine
     /// exception terminates the group.
     /// </summary>
     /// <param name="commands">The encoded commands. The state machine may keep them.</param>
-    /// <param name="context">Their position in the log.</param>
+    /// <param name="context">The commands' position in the log.</param>
     void ApplyBatch(ReadOnlySpan<ReadOnlyMemory<byte>> commands, in RaftApplyContext context);
 
     /// <summary>Passes the state machine's replies to a local call, immediately after the call's last command was applied.</summary>
     /// <param name="call">The token of the call.</param>
-    /// <param name="assigned">The log indices of its commands.</param>
+    /// <param name="assigned">The log indices of the call's commands.</param>
     void DeliverReplies(object call, LogRange assigned)
     {
         // Most state machines produce no replies.
     }
 
-    /// <summary>On the leader, rewrites the commands of a call before they are appended. Each command must keep its length.</summary>
+    /// <summary>
+    /// Lets the leader rewrite commands before appending them, for example to insert timestamps. Each command must keep its length.
+    /// </summary>
     ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => commands;
 
-    /// <summary>Whether a command stores data of the application, unlike a lease renewal or a request for a snapshot.</summary>
+    /// <summary>
+    /// Whether a command stores application data. False for housekeeping commands such as lease renewals and snapshot requests.
+    /// </summary>
     bool IsWrite(ReadOnlySpan<byte> command) => true;
 
     /// <summary>Resets the state machine to its initial state. Returns false if that is not supported.</summary>
@@ -49,6 +56,6 @@ internal interface IRaftMachine
     /// <summary>Whether a command from another member may be appended. The check must be cheap and must not throw.</summary>
     bool IsWellFormed(ReadOnlySpan<byte> command);
 
-    /// <summary>The feature level that a command needs.</summary>
+    /// <summary>The minimum feature level (version of the state machine's behavior) that a command requires.</summary>
     int LevelOf(ReadOnlySpan<byte> command) => 1;
 }

@@ -3,12 +3,12 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// Computes the id of a bootstrap. Any number of isolated nodes can write entries of term 1, so such entries are the same only if their lineages
-/// are equal (docs/protocol/groups.md#terms-and-lineage).
+/// Computes a lineage, which is the id of one bootstrap of a group. Isolated nodes can each bootstrap the group and write different entries
+/// in term 1. Two entries of term 1 therefore match only if their lineages are equal (docs/protocol/groups.md#terms-and-lineage).
 /// </summary>
 internal static class Lineage
 {
-    /// <summary>The lineage of the bootstrap that a member led. A legacy peer has the default incarnation.</summary>
+    /// <summary>Returns the lineage, given the leader of term 1. For a Rust node, the leader's incarnation id is all zeros.</summary>
     public static UniqueId Of(GroupMember firstLeader)
     {
         Span<byte> hashed = stackalloc byte[GroupMember.Length];

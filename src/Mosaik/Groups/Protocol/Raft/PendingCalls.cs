@@ -3,10 +3,14 @@ using Mosaik.Quic;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>This node's requests in flight: executes that wait for their commit, and forwarded calls and queries that wait for the leader.</summary>
+/// <summary>
+/// Tracks this node's requests in flight: appended calls that are waiting to be committed, and forwarded calls and queries that are waiting
+/// for the leader's response.
+/// </summary>
 /// <remarks>
-/// Executes are ordered by index, because a term assigns indices in order and no call of a later term is added until those of the earlier term have
-/// completed. Forwarded calls share one timeout, so the oldest expires first. None expires while data before it on the bond is making progress.
+/// Appended calls are ordered by log index, because a leader assigns indices in order, and calls from a new term are added only after all
+/// earlier calls have completed. Forwarded calls all have the same timeout, so the oldest expires first. The timeout is extended while data
+/// queued ahead of the call on the bond (the connection to the leader) is still being transferred.
 /// </remarks>
 internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bool isCommitFinal)
 {
@@ -33,7 +37,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         }
     }
 
-    /// <summary>Adds an execute with assigned indices. It succeeds when its last index is committed with the given term.</summary>
+    /// <summary>Adds a call that the leader has appended. The call succeeds when its last index is committed with the given term.</summary>
     public void AddExecute(object token, LogRange assigned, Term term) => _executes.Add(new Execute(token, assigned, term));
 
     /// <summary>Adds a call that is forwarded to the leader, and returns its request id.</summary>
@@ -59,8 +63,10 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
 
     /// <summary>Extends the timeouts of forwarded commands after progress on their bond.</summary>
     /// <param name="bond">The bond that made progress.</param>
-    /// <param name="sequence">The sequence number of the answered request, or 0 for other progress. Only later commands are extended.</param>
-    /// <param name="until">The earliest time at which they may expire.</param>
+    /// <param name="sequence">
+    /// The sequence number of the request that was just answered, or 0 for other progress. Only commands sent after it are extended.
+    /// </param>
+    /// <param name="until">The earliest time at which the commands may time out.</param>
     public void ExtendCommandDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_commandDeadlines, _commandGrace, bond, sequence, until);
 
     /// <summary>Like <see cref="ExtendCommandDeadlines"/>, for queries.</summary>
@@ -88,7 +94,9 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
             effects.Queries.Add(new QueryCompletion(call.Token, QueryOutcome.Answered, result, position, null));
     }
 
-    /// <summary>The part of a range that local executes wait for, or null. It may include other commands between theirs.</summary>
+    /// <summary>
+    /// Returns the part of an index range that local calls are waiting for, or null. The result can also span commands from other nodes.
+    /// </summary>
     public LogRange? AwaitedIn(ulong first, ulong last)
     {
         if (_head == _executes.Count)
@@ -98,7 +106,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         return start <= end ? LogRange.Of(start, end) : null;
     }
 
-    /// <summary>Completes the executes whose last index is committed. An execute fails if another entry has taken that index.</summary>
+    /// <summary>Completes the calls whose last index is committed. A call fails if a different entry was committed at that index.</summary>
     public void Commit(ILogStore log, LogIndex committed, RaftEffects effects)
     {
         while (_head < _executes.Count && _executes[_head].Assigned.End <= committed)
@@ -106,14 +114,15 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
             var call = _executes[_head];
             var term = log.TermAt(call.Assigned.End);
 
-            // The entry committed there belongs to an older history, which the leader's log is about to replace.
+            // The local entry at this index is from an older term and is about to be replaced by the leader's entry. Keep waiting.
             if (term is { } own && own < call.Term)
                 break;
             _head++;
             if (term == call.Term)
                 machine.DeliverReplies(call.Token, call.Assigned);
 
-            // A new leader may have kept the first commands of a batch, which must then not be retried.
+            // The call is known to be lost only if its first entry was replaced too. A new leader may have kept part of the batch, which
+            // must not be retried.
             var isAbsent = term is not null && log.TermAt(call.Assigned.Start) is { } first && first != call.Term;
             var lost = isCommitFinal && isAbsent ? OfflineOutcome.Lost : OfflineOutcome.Unknown;
             CommandFailure? failure = term == call.Term ? null : new(lost, OfflineReason.Overwritten);
@@ -124,8 +133,9 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     }
 
     /// <summary>
-    /// Fails the executes whose entries are about to be truncated. Their outcome is unknown, because another member may still have the entries. An
-    /// execute whose entry has not arrived keeps waiting, because the entry removed at its index belongs to an older history.
+    /// Fails the calls whose entries are about to be truncated. Their outcome is unknown, because another member may still have the
+    /// entries. A call whose entry has not been replicated to this node yet keeps waiting, because the truncation removes only an older
+    /// entry at its index.
     /// </summary>
     public void Truncate(ulong at, ILogStore log, RaftEffects effects)
     {
@@ -140,7 +150,10 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         }
     }
 
-    /// <summary>Fails the executes up to an installed snapshot, which may or may not contain them. Later entries arrive again.</summary>
+    /// <summary>
+    /// Fails the calls whose indices are covered by an installed snapshot, because it is unknown whether the snapshot includes them. Later
+    /// calls keep waiting, because their entries will be replicated again.
+    /// </summary>
     public void Install(LogIndex snapshotIndex, RaftEffects effects)
     {
         for (; _head < _executes.Count && _executes[_head].Assigned.End <= snapshotIndex; _head++)
@@ -181,7 +194,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         _executes.Clear();
         _head = 0;
 
-        // The queues give the send order, which the dictionary does not.
+        // Iterate over the queues instead of the dictionary, to fail the requests in the order in which they were sent.
         foreach ((var id, _) in _commandDeadlines)
         {
             if (_forwarded.Remove(id, out var call))
@@ -209,7 +222,9 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         }
     }
 
-    /// <summary>Redirects the unacknowledged calls of a bond, in send order. They must be known not to be in the log.</summary>
+    /// <summary>
+    /// Redirects the unacknowledged calls on a bond, in send order. The caller must have established that they are not in the log.
+    /// </summary>
     public void RedirectCommands(BondView bond, RaftEffects effects)
     {
         foreach ((var id, _) in _commandDeadlines)
@@ -222,7 +237,8 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private static TimeSpan Head(Queue<(ulong Id, TimeSpan Deadline)> queue) =>
         queue.TryPeek(out var oldest) ? oldest.Deadline : TimeSpan.MaxValue;
 
-    // If the oldest request was overtaken or sent on another bond, it is lost rather than delayed, and gets no extension.
+    // Extends the deadlines only if the oldest pending request can still be answered. If a later request was answered first, or the request
+    // was sent on a previous bond, it has been lost and must time out.
     private void ExtendDeadlines(Queue<(ulong Id, TimeSpan Deadline)> waiting, DeadlineExtension grace, BondView bond, long sequence, TimeSpan until)
     {
         for (; waiting.TryPeek(out var next); waiting.Dequeue())

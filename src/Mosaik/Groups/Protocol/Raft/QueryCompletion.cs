@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The result of a query. Every token is completed exactly once while the group runs.</summary>
+/// <summary>The result of a query. While the group is running, every query gets exactly one completion.</summary>
 /// <param name="Token">Identifies the query.</param>
 /// <param name="Outcome">Whether the query was answered.</param>
 /// <param name="Result">The encoded result.</param>

@@ -1,17 +1,18 @@
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// Collects <see cref="RaftEffects"/> until the driver carries them out. That takes several steps while the term or vote is not durable.
+/// Pools the batches of <see cref="RaftEffects"/> that the Raft core produces for its driver. A batch usually covers one iteration of the
+/// event loop, but spans several while the driver waits for the term or vote to become durable.
 /// </summary>
-/// <remarks>Only the core's loop uses it.</remarks>
+/// <remarks>Only the group's event loop uses this class.</remarks>
 internal sealed class RaftBatches
 {
     private readonly Stack<RaftEffects> _free = new();
 
-    /// <summary>The batch that collects the effects of the current step.</summary>
+    /// <summary>The batch that is currently collecting effects.</summary>
     public RaftEffects Current { get; private set; } = new();
 
-    /// <summary>Ends a step, and returns its effects together with the status at its end.</summary>
+    /// <summary>Returns the current batch with the given status attached, and starts a new batch.</summary>
     public RaftEffects Complete(in RaftStatus status)
     {
         var batch = Current;

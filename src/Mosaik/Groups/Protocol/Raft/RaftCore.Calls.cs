@@ -4,15 +4,15 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Local and forwarded commands and queries (docs/protocol/groups.md#calls).
+// Handles commands and queries, both local and forwarded by followers (docs/protocol/groups.md#calls).
 internal sealed partial class RaftCore
 {
     /// <summary>When this follower last heard from its leader; <see cref="TimeSpan.MinValue"/> if it has no leader.</summary>
     public TimeSpan LeaderHeardAt => _following?.HeardAt ?? TimeSpan.MinValue;
 
     /// <summary>
-    /// Returns a search over the log prefix that holds every surviving entry up to a term, or null while the survivors are unknown. In Available,
-    /// the result holds only for this node's current history.
+    /// Returns a searcher for the entries of <paramref name="term"/> and earlier terms that survived a leader change, or null if it is not
+    /// yet known which survived. In Available mode, the other side of a partition may hold additional entries.
     /// </summary>
     public EntrySearch? SurvivorsOf(Term term)
     {
@@ -24,16 +24,20 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>Resumes waiting for uncommitted commands that an earlier leader appended.</summary>
-    /// <param name="token">Identifies the call. No other pending call may wait for later entries.</param>
+    /// <param name="token">Identifies the call. Calls must be registered in log order.</param>
     /// <param name="assigned">The log indices of the commands.</param>
     /// <param name="term">The term in which they were appended.</param>
     public void Await(object token, LogRange assigned, Term term) => _pending.AddExecute(token, assigned, term);
 
     /// <summary>
-    /// Proposes commands that stay together and in order. The call produces exactly one <see cref="CommandCompletion"/>, now or later.
+    /// Proposes commands, which are appended contiguously and in order. The call produces exactly one <see cref="CommandCompletion"/>, now
+    /// or later.
     /// </summary>
     /// <param name="token">Identifies the call in its completion and in <see cref="IRaftMachine.DeliverReplies"/>.</param>
-    /// <param name="commands">At least one encoded command, without kind bytes. The log may keep their buffers, which must never change.</param>
+    /// <param name="commands">
+    /// One or more serialized commands, without the entry kind prefix. The log may keep their buffers, so the caller must never modify
+    /// them.
+    /// </param>
     /// <param name="mode">What the call waits for.</param>
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
@@ -69,8 +73,8 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Submits a query, which produces exactly one <see cref="QueryCompletion"/>, now or later. The leader answers a strong query, and the local
-    /// state machine answers any other.
+    /// Submits a query, which produces exactly one <see cref="QueryCompletion"/>, now or later. Strong queries are answered by the leader,
+    /// and weak queries by the local state machine.
     /// </summary>
     public void Query(object token, ReadOnlyMemory<byte> query, bool isStrong, TimeSpan now, RaftEffects effects)
     {
@@ -96,8 +100,8 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Asks the leader to activate a feature level, unless this node knows an obstacle. The leader neither answers nor remembers the request, so
-    /// the caller repeats it until <see cref="RaftStatus.ActiveLevel"/> has reached the level.
+    /// Asks the leader to activate a feature level, or returns the reason why that is currently impossible. The leader neither acknowledges
+    /// nor stores the request, so the caller must repeat it until <see cref="RaftStatus.ActiveLevel"/> reaches the level.
     /// </summary>
     public LevelObstacle? RequestLevel(int level, TimeSpan now, RaftEffects effects)
     {
@@ -140,18 +144,19 @@ internal sealed partial class RaftCore
         if (message is not ForwardMessage.Command call)
             return true;
 
-        // The call is for another term. Its sender may have seen that term end without the call, and resent it.
+        // Ignore a call that was sent in another term. The sender may have concluded that the call was lost, and already resent it.
         if (call.Term is { } intendedTerm && intendedTerm != _term)
             return true;
         if (call.Term is not null)
-            leading.ProgressTracker.OnActivity(bond); // the member's responses are queued after its calls
+            leading.ProgressTracker.OnActivity(bond); // counts as contact, because the member's responses are delayed behind its calls
         foreach (var command in call.Commands)
         {
             if (!_log.IsCommand(command.Span))
                 return false;
         }
 
-        // A new leader may not know yet that its last configuration entry is committed, but the commands follow that entry either way.
+        // Check the level of the last configuration entry even if a new leader does not yet know that it is committed. The commands are
+        // appended after that entry, so its level applies to them.
         if (!_log.FitsLevel(CollectionsMarshal.AsSpan(call.Commands), _log.Configs.Level))
             return false;
         leading.Submit(null, bond, call.RequestId, CollectionsMarshal.AsSpan(call.Commands), SubmitMode.Feed);

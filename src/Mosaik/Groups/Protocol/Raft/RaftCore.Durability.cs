@@ -6,10 +6,10 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Persistence: restart from the hard state, write requests and durable acknowledgements (docs/protocol/groups.md#members-with-a-disk).
 internal sealed partial class RaftCore
 {
-    /// <summary>The last index that this node may acknowledge.</summary>
+    /// <summary>The last durable index, which is the highest index that this node may acknowledge.</summary>
     public LogIndex Stored => _log.Stored;
 
-    /// <summary>Majority: the last committed configuration entry and its index; null until the bootstrap entry is committed.</summary>
+    /// <summary>In Majority mode, the last committed configuration entry and its index; null until the bootstrap entry is committed.</summary>
     public (LogIndex Index, ConfigEntry Entry)? CommittedConfigEntry => _log.Configs.LastCommitted(Committed.Index.Value);
 
     /// <summary>Whether every member of the last committed voter set is known to have a disk.</summary>
@@ -32,8 +32,8 @@ internal sealed partial class RaftCore
     /// <summary>Starts a member that has a disk, and applies the committed entries. From now on, each <see cref="Flush"/> issues a write request.</summary>
     /// <param name="state">The hard state from the disk. The state machine has loaded the snapshot already.</param>
     /// <param name="log">The entries after the snapshot.</param>
-    /// <param name="voterSet">In Majority, the configuration entry of the restored snapshot, and its index.</param>
-    /// <param name="now">The time.</param>
+    /// <param name="voterSet">In Majority mode, the configuration entry of the restored snapshot, and its index.</param>
+    /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
     public void Start(in HardState state, ILogStore log, (LogIndex Index, ConfigEntry Entry)? voterSet, TimeSpan now, RaftEffects effects)
     {
@@ -54,7 +54,7 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>The storage reports that the log of the last write request is durable up to an index.</summary>
+    /// <summary>Called by the storage when the log, as of the last write request, is durable up to <paramref name="upTo"/>.</summary>
     public void OnDurable(LogIndex upTo, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -71,7 +71,9 @@ internal sealed partial class RaftCore
         _step.Effects.Write = writes.Issue(state, _log.Last.Index, new SnapshotPoint(Committed, CommittedConfigEntry, State == RaftState.Running, IsUnloaded));
     }
 
-    /// <summary>Limits a granted response to the durable index, because the leader counts it toward the quorum.</summary>
+    /// <summary>
+    /// Caps the index in an acknowledgement at the durable index, because the leader counts the acknowledgement toward the quorum.
+    /// </summary>
     private LogIndex LimitToDurable(AcceptedLeader leader, AcceptedLeader.Response response)
     {
         var isEarly = response.Vote == Vote.Granted && response.Index > _log.Stored.Value;

@@ -10,13 +10,17 @@ namespace Mosaik.Groups.Protocol.Raft;
 // Terms, votes and candidacy (docs/protocol/groups.md#elections).
 internal sealed partial class RaftCore
 {
-    /// <summary>The bootstrap traits (new, eager) that this node announces in a handshake.</summary>
+    /// <summary>
+    /// The bootstrap flags, <see cref="BondTraits.New"/> and <see cref="BondTraits.Eager"/>, that this node announces in a handshake.
+    /// </summary>
     public BondTraits Traits => _earlyElection.Traits;
 
-    /// <summary>Whether this node would start an early election if it expected no further members.</summary>
+    /// <summary>Whether this node could skip the bootstrap delay and start an election once all known members are connected.</summary>
     public bool MayStartEarly => _earlyElection.IsPossible && MayCampaign;
 
-    /// <summary>Majority: whether enough voters are connected to elect a leader and to commit, or this node hears a leader that has them.</summary>
+    /// <summary>
+    /// In Majority mode, whether this node is connected to a quorum of voters, or is in contact with a leader that has a quorum.
+    /// </summary>
     public bool ReachesQuorum => !_quorum.QuorumStatus.LacksQuorum || (HearsLeader && !IsMinority);
 
     private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
@@ -26,7 +30,7 @@ internal sealed partial class RaftCore
     private bool HearsLeader => _following is { } leader && _bonds.Contains(leader.Member.PeerId)
         && _step.Now < leader.HeardAt + _settings.ElectionTimeout;
 
-    /// <summary>Reports whether every member that the driver knows of is bonded. Call it again after the bonds have changed.</summary>
+    /// <summary>Reports whether all known members are connected. The driver calls it again whenever the connections change.</summary>
     public void SetAllMembersBonded(bool areAllBonded, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -34,13 +38,19 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>Sets what this voter may do before it has seen the group bootstrapped.</summary>
+    /// <summary>Sets whether this voter may take part in bootstrapping the group.</summary>
     public void Permit(BootstrapPermit permit) => _quorum.Permit(permit);
 
-    /// <summary>The term of a recovery. It exceeds any term that the lost voters may have reached, so that no entry is mistaken for one of theirs.</summary>
+    /// <summary>
+    /// Returns the term for a forced recovery. It is higher than any term that the lost voters can have reached, so that new entries never
+    /// have the same term as entries on those voters.
+    /// </summary>
     public static Term RecoveryTermAfter(Term current) => new(current.Value + (1 << 20));
 
-    /// <summary>Majority: makes this node the only voter after a permanent loss of quorum. It commits its whole log, and adds voters as they join.</summary>
+    /// <summary>
+    /// In Majority mode, makes this node the only voter after a permanent loss of quorum. It commits its whole log, and adds voters as they
+    /// join.
+    /// </summary>
     public void Recover(TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -51,7 +61,7 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>Reports whether this node's history must not serve. A fenced node has no leader and does not campaign.</summary>
+    /// <summary>Fences or unfences this node because of a split-brain conflict. A fenced node follows no leader and does not campaign.</summary>
     public void SetFenced(bool isFenced, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -94,14 +104,14 @@ internal sealed partial class RaftCore
             return;
         }
 
-        // A candidate that may not campaign again becomes a follower. A follower that may not campaign, such as an observer, still drops its
-        // leader, so that it goes offline and calls fail immediately.
+        // This node may not campaign, for example because it is an observer. It still abandons its candidacy or its silent leader, so that
+        // it goes offline and calls fail immediately.
         if (_election is not null || _following is not null)
             BecomeFollower(_term);
         _timer.Restart();
     }
 
-    /// <summary>Campaigns at once, or as soon as the first candidacy is allowed.</summary>
+    /// <summary>Campaigns immediately, or as soon as the startup delay has elapsed.</summary>
     private void CampaignNow()
     {
         if (MayCampaign && _timer.AllowsCandidacy && _quorum.MayRequestVotes(_log.Last))
@@ -213,7 +223,8 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    // Ignores disruptive candidates: a non-member with an outdated log cannot win, and a live leader is not deposed (leader stickiness).
+    // Whether to ignore a vote request: either the candidate is outside the voter set and has an outdated log, so it cannot win, or the
+    // current leader is still alive (leader stickiness).
     private bool IsDisruptive(BondView bond, in RequestVote request)
     {
         if (_quorum.IsOutsider(bond.Member) && request.Last < _log.Last)
@@ -228,8 +239,9 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Without a leader, a candidate outside the voter set that cannot win still collects the votes of outdated members in every term in which it
-    /// asks first. This node therefore campaigns soon, in a higher term. Otherwise the faster candidate could block it forever.
+    /// Schedules an early election in a term above <paramref name="requestedTerm"/> if there is no leader. A candidate outside the voter
+    /// set that cannot win can still use up the votes of outdated members. If it always timed out first, it would otherwise block elections
+    /// indefinitely.
     /// </summary>
     private void Preempt(Term requestedTerm)
     {
@@ -255,7 +267,8 @@ internal sealed partial class RaftCore
             if (Role == RaftRole.Follower && MayCampaign)
                 _timer.Shorten();
 
-            // A node that never leads must not block elections. It abstains once no eligible candidate with a longer log has appeared.
+            // A node that never becomes leader must not block elections indefinitely. If it has denied a vote and no better candidate has
+            // won since, it abstains.
             return _quorum.AbstainsForShorterLogs ? Record(candidate, Vote.Abstained) : Vote.Denied;
         }
 

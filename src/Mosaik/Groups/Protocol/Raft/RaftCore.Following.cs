@@ -29,7 +29,7 @@ internal sealed partial class RaftCore
         leader.HeardAt = _step.Now;
         _timer.Restart();
         if (message.Entries.Count > 0)
-            _pending.ExtendCommandDeadlines(bond, 0, _step.Now + _settings.ForwardTimeout); // acks are queued after entries
+            _pending.ExtendCommandDeadlines(bond, 0, _step.Now + _settings.ForwardTimeout); // acks are delayed behind entries
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
         if (State != RaftState.Running)
@@ -61,7 +61,8 @@ internal sealed partial class RaftCore
         {
             if (_log.Configs.Committed is not null)
             {
-                // One voter set cannot elect two leaders in a term, so no election can resolve this.
+                // A single voter set cannot elect two leaders in one term. The sender must belong to a separate bootstrap, which no
+                // election can resolve.
                 _step.Effects.OtherHistoryOf = bond.Peer;
                 return null;
             }
@@ -89,7 +90,8 @@ internal sealed partial class RaftCore
         return _following = _lastFollowed = new AcceptedLeader(bond.Member, _term) { IsBehind = isBehind };
     }
 
-    // Following would roll back committed entries if the leader lacks them and is not ahead, or is on the smaller side of a partition.
+    // Whether to reject a leader in order to protect committed entries. That is the case if the leader is on the smaller side of a healed
+    // partition, or if it lacks committed entries and its log is older than the local log.
     private bool Refuses(BondView bond, in AppendEntries message)
     {
         if (_tieBreak.Compare(bond.Side, message.Tail.Lineage) is var side and not PartitionSideOrder.None)
@@ -132,8 +134,9 @@ internal sealed partial class RaftCore
         if (!leader.IsLagging)
             _step.Raise(new RaftEvent.CatchUpStarted(bond.Peer, message.Previous, _log.Last));
 
-        // Two separately bootstrapped logs can end at the same position. This member has then granted its vote, and counts as having entries that
-        // it lacks. It abstains so that its snapshot request can be committed without it.
+        // Abstain, so that the leader can commit this member's snapshot request without it. The leader may be counting this member toward
+        // the quorum by mistake: two separately bootstrapped logs can end at the same position, in which case the member has granted its
+        // vote.
         if (!_settings.IsMajority && !_sync.KeepsHistory)
             leader.QueueResponse(bond, _log.Committed.Index.Value, Vote.Abstained);
         leader.CatchUp = _sync.CreateCatchUp(this, bond, message);
@@ -141,15 +144,16 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    /// <summary>The log consistency check: whether the local log matches the leader's up to the message's previous entry.</summary>
+    /// <summary>The log consistency check: whether the local log matches the leader's log up to the message's previous entry.</summary>
     private bool IsSameUpTo(in AppendEntries message, AcceptedLeader leader, BondView bond)
     {
-        // A compacted log cannot be rolled back. The member fetches the leader's snapshot instead, once the leader has an entry.
+        // The leader lacks committed entries, but a compacted log cannot be rolled back. Report a mismatch, so that this member fetches a
+        // snapshot once the leader has an entry.
         if (leader.IsBehind && !_sync.KeepsHistory && !message.EndIndex.IsZero)
             return false;
 
-        // A message may predate the installed snapshot that covers its previous entry. It still matches, because a Majority leader has all
-        // committed entries, and a verified leader's log was found equal in this term.
+        // The message's previous entry may already be compacted into the local snapshot. Treat that as a match in Majority mode, where the
+        // leader has all committed entries, or if the logs were already found to match in this term.
         var previous = message.Previous.Index.Value;
         var isBeforeSnapshot = (_settings.IsMajority || leader.IsVerified) && previous < _log.Store.Available.Start.Value;
         return previous == 0 || isBeforeSnapshot || _log.IsSame(message.Previous, bond, message.Tail.Lineage);
@@ -183,7 +187,8 @@ internal sealed partial class RaftCore
             return true;
         }
 
-        // Roll back now, because the next entry may not come soon. Only heartbeats show where the leader's log ends.
+        // Roll back the entries that the leader lacks now, instead of waiting for its next entry. Only a heartbeat reveals where the
+        // leader's log ends.
         if (leader.IsBehind && _sync.KeepsHistory && message.Entries.Count == 0 && message.LeaderCommit.Value <= index)
         {
             if (!TryTruncate(index + 1, bond.Peer))
@@ -198,10 +203,11 @@ internal sealed partial class RaftCore
         return true;
     }
 
-    /// <summary>Acknowledges and commits a log prefix that matches the leader's, unless this member is still lagging.</summary>
+    /// <summary>Acknowledges and commits a log prefix that matches the leader's log, unless this member is still lagging.</summary>
     private void Verified(AcceptedLeader leader, BondView bond, ulong index, LogIndex leaderCommit)
     {
-        // The leader has committed more than it has sent so far. The catch-up continues with its next message.
+        // This member is still lagging if it has not reached the leader's commit index. The catch-up then continues with the leader's next
+        // message.
         leader.IsLagging = bond.IsExtended && !_sync.KeepsHistory && Math.Max(index, _log.Committed.Index.Value) < leaderCommit.Value;
         if (leader.IsLagging)
         {
@@ -219,13 +225,17 @@ internal sealed partial class RaftCore
         _log.CommitUpTo(Math.Min(leaderCommit.Value, index));
     }
 
-    /// <summary>Adopts the leader's lineage after entries from index 1 were appended or found equal. Returns false if truncation fails.</summary>
+    /// <summary>
+    /// Adopts the leader's lineage (bootstrap id) after the logs were found to match from index 1. Returns false if a required truncation
+    /// fails.
+    /// </summary>
     private bool TryAdoptLineage(BondView leader, UniqueId? lineage, Term term, ulong verified, bool wasEmpty)
     {
         if ((_log.Store.TermAt(LogIndex.One) != Term.One && !_history.IsMixed) || _history.AgreesWith(leader, lineage))
             return true;
 
-        // Entries left from another bootstrap would pass for the leader's once its lineage is adopted.
+        // First remove the unverified entries from the other bootstrap. With the new lineage, they would be mistaken for the leader's
+        // entries.
         if (!wasEmpty && _log.Last.Index.Value > verified && !TryTruncate(verified + 1, leader.Peer))
             return false;
         _history.Adopt(leader, lineage, term);
@@ -242,7 +252,8 @@ internal sealed partial class RaftCore
         return false;
     }
 
-    // Sends the queued AppendEntries response, at the end of the step or before this node stops following the leader.
+    // Sends the queued AppendEntries response. Called at the end of each event loop iteration, and before this node stops following the
+    // leader.
     private void FlushResponse()
     {
         if (_following is not { Pending: { } response } leader)
@@ -255,7 +266,9 @@ internal sealed partial class RaftCore
         _step.Send(response.To, RaftFrames.AppendEntriesResponse(_term, LimitToDurable(leader, response), response.Vote, tail));
     }
 
-    /// <summary>Handles the loss of the leader's bond. This node keeps the leader until the election timeout, in case it reconnects.</summary>
+    /// <summary>
+    /// Handles a lost connection to the leader. This node still treats it as the leader until the election timeout, in case it reconnects.
+    /// </summary>
     private void LoseLeader(AcceptedLeader leader, BondView bond)
     {
         leader.HeardAt = TimeSpan.MinValue;
@@ -270,8 +283,9 @@ internal sealed partial class RaftCore
         _timer.Restart();
     }
 
-    // A leader that has silently stepped down still serves catch-ups and pings, so traffic restarts the timer only for a limited time. A real
-    // leader sends heartbeats between its responses, so they are delayed by at most the fetch timeout.
+    // During a catch-up, any traffic from the leader restarts the election timer, but only within one fetch timeout of its last
+    // AppendEntries. The limit is needed because a former leader also serves catch-up requests. An active leader's heartbeats are never
+    // delayed for longer.
     private void OnCatchUpActivity(PeerId peer)
     {
         if (_following is { CatchUp: not null } leader && leader.Member.PeerId == peer

@@ -3,13 +3,15 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// The entry and exit of every input, with the invariant checks.
+// The methods that every input to the core calls on entry and exit, including the invariant checks.
 internal sealed partial class RaftCore
 {
     /// <summary>Starts processing an input. Every path must finish with <see cref="Leave"/>.</summary>
     private void Enter(TimeSpan now, RaftEffects effects) => _step.Begin(now, effects);
 
-    /// <summary>Stops the group before a corrupted state is persisted or sent. It also runs in release builds, once per step.</summary>
+    /// <summary>
+    /// Stops the group before corrupted state is persisted or sent. This check also runs in release builds, once per <see cref="Flush"/>.
+    /// </summary>
     private void CheckSafety()
     {
         var last = _log.Last;

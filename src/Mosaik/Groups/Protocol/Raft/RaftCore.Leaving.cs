@@ -8,7 +8,7 @@ internal sealed partial class RaftCore
 {
     public DeparturePhase Departure => _departure.Phase;
 
-    /// <summary>Whether a leadership transfer would redirect new calls. The driver holds them back until this is false.</summary>
+    /// <summary>Whether a leadership transfer is in progress. The driver delays new calls until this is false.</summary>
     public bool HoldsCalls => _carried.Term is not null || AwaitsSuccessor;
 
     /// <summary>Whether the voter set was ever resized, so that members of earlier versions cannot read the log.</summary>
@@ -18,7 +18,9 @@ internal sealed partial class RaftCore
     public MemberProfile Profile =>
         _settings.IsMajority ? new(_settings.DesiredVoters, _settings.Zone, _settings.Name) { Levels = (_settings.MaxLevel, _log.ActiveLevel) } : default;
 
-    /// <summary>Whether the voter set is reduced too far for writes. The application then sees a group without a quorum or a leader.</summary>
+    /// <summary>
+    /// Whether the voter set has shrunk below a majority of its target size. Writes are then rejected, and the application sees no leader.
+    /// </summary>
     public bool IsMinority => _log.Configs.IsMinority;
 
     /// <inheritdoc cref="KnownMembers.Voters"/>

@@ -4,25 +4,31 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Pre-vote and crash detection (docs/protocol/groups.md#pre-vote). A member raises its term only when a quorum hears no leader, so a member that
-// was paused, isolated or restarted does not depose a healthy one. The election that follows checks the logs and votes as always.
+// Pre-vote and crash detection (docs/protocol/groups.md#pre-vote). A member increments its term only after a quorum confirms that it has
+// lost contact with the leader. A member that was paused, isolated or restarted therefore does not depose a healthy leader. A successful
+// pre-vote is followed by an ordinary election.
 internal sealed partial class RaftCore
 {
-    // The current round. It has no tally once this node has yielded to another member.
+    // The current pre-vote round. Tally is null once this node has withdrawn in favor of another member.
     private (Election? Tally, TimeSpan StartedAt)? _preVote;
 
     private bool CanPreVote => _settings.UsesPreVote && _bonds.AllSupportPreVote;
 
-    // In Available, a member that cannot reach the leader must not stay offline, so it campaigns anyway at its second timeout.
+    // In Available mode, a member that cannot reach the leader must not stay offline. It therefore skips the pre-vote at its second
+    // timeout.
     private bool NeedsPreVote => CanPreVote && (_settings.IsMajority ? !_log.Last.Index.IsZero : _following is not null && _preVote is null);
 
-    // How long a member that is about to campaign is left alone, so that the vote does not split.
+    // How long this node delays its own election after granting a pre-vote, to avoid a split vote.
     private TimeSpan HeadStart => _settings.HeartbeatInterval / 2;
 
-    // Available has no leader stickiness, so a member with a long election timeout must not delay the others.
+    // Whether this node considers the leader alive, and therefore ignores pre-vote requests. Available mode requires contact within two
+    // heartbeats, so that a member with a long election timeout does not delay a failover.
     private bool VouchesForLeader => HearsLeader && (_settings.IsMajority || _step.Now < LeaderHeardAt + (2 * _settings.HeartbeatInterval));
 
-    /// <summary>Reports that a peer's host has found the peer's port closed. The peer's next message refutes the report.</summary>
+    /// <summary>
+    /// Reports an ICMP "port unreachable" error for a peer, which suggests that it has crashed. Any later message from the peer clears the
+    /// suspicion.
+    /// </summary>
     public void OnPortClosed(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -49,13 +55,14 @@ internal sealed partial class RaftCore
 
     private void StartPreVote()
     {
-        // A follower keeps its leader during the first round, so that a false alarm fails no call.
+        // Drop the leader only from the second round onward, so that a single spurious timeout does not fail pending calls.
         if (_preVote is not null)
             BecomeFollower(_term);
         EndQuiescence();
         _preVote = (NewTally(), _step.Now);
 
-        // A coalesced heartbeat has delayed the first timeout, so the round is shorter. Otherwise a silent leader would be dropped too late.
+        // If a connection-level heartbeat extended the first timeout, shorten this round to compensate. Otherwise a failed leader would be
+        // dropped late.
         var wasDelayed = _following is { } leader && leader.HeardAt == leader.CoveredUntil;
         _timer.RestartAt(wasDelayed ? _step.Now - (_settings.HeartbeatInterval / 2) : _step.Now);
         _step.Broadcast(RaftFrames.PreVote(RaftMessageKind.PreVote, new PreVote(_term, _log.Last)));
@@ -79,7 +86,7 @@ internal sealed partial class RaftCore
         bond.IgnoredPreVote = VouchesForLeader ? (request, _step.Now) : null;
         if (VouchesForLeader)
         {
-            // Only a datagram to the leader can reveal that its port is closed.
+            // Probe the leader. If it has crashed, the packet triggers a "port unreachable" error.
             if (LeaderBond is { IsPulsed: true } leader)
                 _step.Send(leader, RaftFrames.Wake());
             return;
@@ -94,7 +101,8 @@ internal sealed partial class RaftCore
             CampaignOrGrant(bond, request);
     }
 
-    // When two members ask at the same time, the one with the longer log, or else the smaller id, counts the other's request as a grant.
+    // If two members request pre-votes simultaneously, the member with the more up-to-date log wins, or the smaller id on a tie. The winner
+    // counts the other member's request as a grant.
     private void CampaignOrGrant(BondView bond, in PreVote request)
     {
         var goesFirst = request.Last == _log.Last ? _settings.Self.CompareTo(bond.Peer) < 0 : request.Last < _log.Last;

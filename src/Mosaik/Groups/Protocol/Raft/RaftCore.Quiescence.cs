@@ -3,20 +3,26 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Quiescence: an idle group sends no Raft messages (docs/protocol/groups.md#idle-groups). A follower that wakes notifies its leader, and a leader
-// notifies all followers, so no node waits for a quiescent peer or stays quiescent under a leader that has stepped down.
+// Quiescence: an idle group sends no Raft messages, and relies on connection-level heartbeats (pulses) instead
+// (docs/protocol/groups.md#idle-groups). A follower that becomes active notifies the leader, and the leader notifies all followers. No node
+// is therefore left waiting for a quiescent peer, or stays quiescent after its leader has stepped down.
 internal sealed partial class RaftCore
 {
-    /// <summary>Whether coalesced heartbeats (pulses) replace Raft heartbeats. The driver calls <see cref="OnPulse"/> first in each step.</summary>
+    /// <summary>
+    /// Whether pulses currently replace Raft heartbeats. If so, the driver must call <see cref="OnPulse"/> before passing other inputs.
+    /// </summary>
     public bool IsQuiescent => _leading?.Quiescence.IsActive ?? _following is { QuiescentAsVoter: not null };
 
-    /// <summary>When <see cref="Advance"/> ends quiescence unless pulses arrive. <see cref="NextDeadline"/> does not include it.</summary>
+    /// <summary>
+    /// The time at which <see cref="Advance"/> ends quiescence unless further pulses arrive. <see cref="NextDeadline"/> does not include
+    /// this time.
+    /// </summary>
     public TimeSpan QuiescenceDeadline => !IsQuiescent ? TimeSpan.MaxValue : _leading?.Quiescence.Deadline ?? LeaderHeardAt + _settings.ElectionTimeout;
 
-    /// <summary>Reports the latest pulses on the connection of a bond.</summary>
-    /// <param name="peer">The peer of the bond.</param>
+    /// <summary>Reports the latest pulses on the connection to a peer.</summary>
+    /// <param name="peer">The peer.</param>
     /// <param name="heardAt">When the last pulse arrived.</param>
-    /// <param name="answeredAt">When the last pulse arrived that confirmed that the peer hears this node.</param>
+    /// <param name="answeredAt">When a pulse last confirmed that the peer is receiving from this node.</param>
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
     public void OnPulse(PeerId peer, TimeSpan heardAt, TimeSpan answeredAt, TimeSpan now, RaftEffects effects)
@@ -51,14 +57,17 @@ internal sealed partial class RaftCore
             EndQuiescence();
     }
 
-    // Quiescence.OnResponse evaluates responses itself, and watermarks concern only the disk.
+    // Two message kinds do not wake the leader: responses, which Quiescence.OnResponse handles, and durable watermarks, which only report
+    // disk progress.
     private void EndQuiescenceOfLeader(RaftMessageKind kind)
     {
         if (kind is not (RaftMessageKind.AppendEntriesResponse or RaftMessageKind.DurableWatermark))
             _leading?.Quiescence.End();
     }
 
-    /// <summary>Enters or leaves quiescence after any AppendEntries, and sends Wake if this node declines the leader's offer.</summary>
+    /// <summary>
+    /// Enters or leaves quiescence after an AppendEntries message. Sends Wake if the leader proposes quiescence but this node is not idle.
+    /// </summary>
     private void QuiesceOrWake(BondView bond, in AppendEntries message)
     {
         var leader = message.Term == _term && _following?.Member == bond.Member ? _following : null;

@@ -2,12 +2,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Transport signals other than messages (docs/protocol/groups.md#slow-links, #connection-limit).
+// Handles transport events: progress of large messages, and connection limits (docs/protocol/groups.md#slow-links, #connection-limit).
 internal sealed partial class RaftCore
 {
     private bool _isExcluded;
 
-    /// <summary>Reports that a large message is making progress on a bond, in either direction, and delays heartbeats and responses.</summary>
+    /// <summary>
+    /// Reports that a large message to or from a peer is still being transferred. Extends the timeouts, because heartbeats and responses
+    /// are queued behind that message.
+    /// </summary>
     public void OnTransferProgress(PeerId peer, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
@@ -16,7 +19,9 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>Reports whether this node is isolated only because its peers are at their connection limit. It must not lead then.</summary>
+    /// <summary>
+    /// Reports whether this node is isolated only because its peers are at their connection limit. Such a node must not become the leader.
+    /// </summary>
     public void SetExcluded(bool isExcluded, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);

@@ -33,7 +33,10 @@ internal sealed partial class RaftCore : ICatchUpHost
 
     UniqueId? ISyncHost.LineageToSend => _log.LineageToSend;
 
-    /// <summary>Majority: limits the retained log tail, and returns its size. Available keeps its tail, because merges read it.</summary>
+    /// <summary>
+    /// Limits the committed entries kept in memory to <paramref name="bytes"/>, and returns their current size. Does nothing in Available
+    /// mode, which needs those entries to merge writes after a partition.
+    /// </summary>
     public long LimitTail(long bytes)
     {
         if (!_settings.IsMajority || _provider.Tail is not { } tail)
@@ -119,7 +122,9 @@ internal sealed partial class RaftCore : ICatchUpHost
         return true;
     }
 
-    /// <summary>Handles a response of the current term, which also shows which entries the leader must retain for its sender.</summary>
+    /// <summary>
+    /// Handles an AppendEntries response in the current term, and updates which entries the leader must retain for the sender.
+    /// </summary>
     private void OnCurrentTermResponse(BondView bond, in AppendEntriesResponse response)
     {
         if (_leading is not { } leading)

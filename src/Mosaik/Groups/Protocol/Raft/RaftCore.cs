@@ -13,16 +13,20 @@ using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The Raft protocol of one group, without I/O: events and the time go in, and <see cref="RaftEffects"/> come out.</summary>
+/// <summary>
+/// Implements Raft for one group without performing I/O. The caller passes in events and the current time, and receives
+/// <see cref="RaftEffects"/> to execute.
+/// </summary>
 /// <remarks>
-/// <para>This variant of Raft runs over reliable, ordered bonds. The leader broadcasts each entry once, and a follower with a gap or a
-/// conflicting history repairs its own log (<see cref="CatchUp"/>). <see cref="QuorumPolicy"/> defines the quorum. In the safety mode
-/// Available, it is a majority of the connected members, so an isolated node elects itself. Striped terms and the lineage distinguish
-/// conflicting histories, and the losing side rolls back and reports that. Majority(n) has a voter set of n members, check-quorum, leader
+/// <para>This variant of Raft runs over bonds, which are reliable, ordered connections between members. The leader broadcasts each entry
+/// once, and a follower with missing or conflicting entries repairs its own log (<see cref="CatchUp"/>).</para>
+/// <para><see cref="QuorumPolicy"/> defines the quorum for each safety mode. In Available mode, a quorum is a majority of the connected
+/// members, so an isolated node elects itself. Randomized term numbers and a bootstrap id (the lineage) reveal conflicting logs after a
+/// partition, and the losing side rolls back and notifies the application. Majority mode has a fixed voter set, check-quorum, leader
 /// stickiness, ReadIndex reads, and single-server membership changes that replace lost voters. Both modes use pre-vote.</para>
 /// <para>The state of a role exists only while the role lasts: <see cref="Leadership"/>, <see cref="Election"/> or <see cref="AcceptedLeader"/>.
 /// <see cref="RaftLog"/> holds the entries and the state machine. The core dispatches messages and switches roles.</para>
-/// <para>The driver, which owns the core, must do the following in each step. Safety depends on this order:</para>
+/// <para>The driver, which owns the core, must do the following in each step (event loop iteration). Safety depends on this order:</para>
 /// <list type="number">
 /// <item><b>Step.</b> After one initial <see cref="Start(TimeSpan, RaftEffects)"/>, pass inputs one at a time, with times that never
 /// decrease. Then call <see cref="Flush"/> once. It appends and broadcasts the submitted commands, sends one cumulative response to the
@@ -79,7 +83,7 @@ internal sealed partial class RaftCore
     /// <param name="settings">Validated settings.</param>
     /// <param name="log">The log store. A start without hard state clears it, because entries are unsafe without their term and vote.</param>
     /// <param name="machine">The state machine, in its initial state.</param>
-    /// <param name="random">The source for timeouts, the term stripe and request ids.</param>
+    /// <param name="random">The source of randomness for timeouts, term numbers and request ids.</param>
     /// <param name="sync">How lagging members catch up; null means log replay.</param>
     public RaftCore(RaftSettings settings, ILogStore log, IRaftMachine machine, RandomSource random, ISyncScheme? sync = null)
     {
@@ -108,7 +112,7 @@ internal sealed partial class RaftCore
     public RaftRole Role =>
         _leading is not null ? RaftRole.Leader : _election is not null ? RaftRole.Candidate : RaftRole.Follower;
 
-    /// <summary>Majority: whether this process has the role Voter.</summary>
+    /// <summary>In Majority mode, whether this process has the role Voter.</summary>
     public bool IsVoter => _quorum.IsVoter;
 
     public Term Term => _term;
@@ -116,10 +120,10 @@ internal sealed partial class RaftCore
     /// <summary>The known leader: this node, or the accepted sender of AppendEntries.</summary>
     public PeerId? Leader => _leading is not null ? _settings.Self : _following?.Member.PeerId;
 
-    /// <summary>Whether this node leads, or follows with a verified log, and the group has enough voters for writes.</summary>
+    /// <summary>Whether <see cref="IsInSync"/> is true and the group has enough voters to accept writes.</summary>
     public bool Online => IsInSync && !IsMinority;
 
-    /// <summary>Whether this node leads, or follows with a verified log.</summary>
+    /// <summary>Whether this node is the leader, or is a follower whose log is known to match the leader's log.</summary>
     public bool IsInSync => (_leading is not null || _following is { IsVerified: true }) && _authorized && State == RaftState.Running;
 
     /// <summary>The last committed and applied entry.</summary>
@@ -134,7 +138,7 @@ internal sealed partial class RaftCore
     /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
     public LogCursor? DivergedAt => _log.DivergedAt;
 
-    /// <summary>The values that the driver publishes, captured together.</summary>
+    /// <summary>A consistent snapshot of the values that the driver publishes to the application.</summary>
     public RaftStatus Status => new()
     {
         State = State,
@@ -177,22 +181,24 @@ internal sealed partial class RaftCore
     /// <summary>The number of calls and queries that have not completed.</summary>
     public int PendingCount => _pending.Count + (_leading?.Waiting ?? 0);
 
-    /// <summary>On a leader, the number of members from which quorums are formed (in Majority, the voter set). Otherwise 0.</summary>
+    /// <summary>On a leader, the number of members from which quorums are formed (in Majority mode, the voter set). Otherwise 0.</summary>
     public int CommitteeSize => _leading?.ProgressTracker.Count ?? 0;
 
-    /// <summary>Majority: the number of members whose progress the leader tracks.</summary>
+    /// <summary>In Majority mode, the number of members whose progress the leader tracks.</summary>
     public int TrackedCount => _leading?.ProgressTracker.TrackedCount ?? 0;
 
-    /// <summary>Majority: the last committed voter set, in ascending order; empty until the bootstrap entry is committed.</summary>
+    /// <summary>In Majority mode, the last committed voter set, in ascending order; empty until the bootstrap entry is committed.</summary>
     public IReadOnlyList<GroupMember> Voters => _log.Configs.Committed?.List ?? [];
 
-    /// <summary>Majority: the current voter set, committed or not; empty before the bootstrap entry.</summary>
+    /// <summary>In Majority mode, the current voter set, committed or not; empty before the bootstrap entry.</summary>
     public IReadOnlyList<GroupMember> CurrentVoters => _log.Configs.Current?.List ?? [];
 
-    /// <summary>Whether this node is in the last committed voter set; always true in Available.</summary>
+    /// <summary>Whether this node is in the last committed voter set; always true in Available mode.</summary>
     public bool IsEffectiveVoter => _quorum.IsEffective;
 
-    /// <summary>Whether this node is online and, in Majority, the committed voter set has its target size and all voters are present.</summary>
+    /// <summary>
+    /// Whether this node is online and, in Majority mode, the committed voter set has its target size and all voters are present.
+    /// </summary>
     public bool IsVoterSetComplete => Online && _quorum.IsComplete;
 
     /// <summary>The time by which the driver must call <see cref="Advance"/>; <see cref="TimeSpan.MaxValue"/> means never.</summary>
@@ -221,15 +227,18 @@ internal sealed partial class RaftCore
         Leave();
     }
 
-    /// <summary>Majority: promotes this learner, which has never voted, to a voter. It keeps its log. Peers learn of it on new bonds.</summary>
+    /// <summary>
+    /// Promotes this learner to a voter in Majority mode. It keeps its log, and has never voted before. Peers learn the new role when they
+    /// reconnect.
+    /// </summary>
     public void BecomeVoter() => _quorum.BecomeVoter();
 
-    /// <summary>Reports whether this node's own tickets are valid. The default is true.</summary>
+    /// <summary>Reports whether this node's own tickets (credentials) are valid. They are initially assumed to be valid.</summary>
     public void SetAuthorized(bool isAuthorized, TimeSpan now, RaftEffects effects)
     {
         Enter(now, effects);
         if (isAuthorized && !_authorized && _term.IsZero)
-            _timer.Restart();   // no peer could bond with this node until now
+            _timer.Restart();   // give peers time to connect, because they rejected this node until now
         _authorized = isAuthorized;
         if (!isAuthorized && Role != RaftRole.Follower)
             BecomeFollower(_term);
@@ -239,8 +248,8 @@ internal sealed partial class RaftCore
     /// <summary>Reports a new bond, which replaces any existing bond with the same peer.</summary>
     /// <param name="number">The id by which frames address the bond. It must be higher than all earlier ones.</param>
     /// <param name="member">The peer id, with the incarnation if the peer sent one.</param>
-    /// <param name="isExtended">Whether both ends sent the extension block.</param>
-    /// <param name="isVoter">Majority: whether the peer announced the role Voter.</param>
+    /// <param name="isExtended">Whether both nodes support the .NET protocol extensions.</param>
+    /// <param name="isVoter">In Majority mode, whether the peer announced the role Voter.</param>
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
     /// <param name="traits">The capabilities that the peer announced.</param>
@@ -419,7 +428,7 @@ internal sealed partial class RaftCore
         _known.OnBondDown(bond);
         _quorum.OnBondDown(bond.Member, departed);
         _leading?.Quiescence.End();
-        _provider.BondDown(bond); // while the leader still has the peer's match index
+        _provider.BondDown(bond); // must run before the leader discards the peer's match index
         _leading?.OnBondDown(bond);
         _legacyBatchLimit.OnBondDown(peer);
         if (_following is { } leader && leader.Member.PeerId == peer)
@@ -427,7 +436,7 @@ internal sealed partial class RaftCore
         CatchUp?.BondDown(bond);
     }
 
-    // Catch-ups are served from committed entries, so the log is pruned only as far as they allow.
+    // Prune only the entries that are no longer needed to help lagging members catch up.
     private void OnCommitted()
     {
         _restartBarrier.OnCommitted();

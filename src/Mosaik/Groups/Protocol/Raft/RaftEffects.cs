@@ -6,20 +6,28 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// The output of a <see cref="RaftCore"/> step, like <c>Ready</c> in etcd's Raft. The driver carries it out, and keeps the order within each list.
+/// The actions that <see cref="RaftCore"/> requests after a batch of inputs, like <c>Ready</c> in etcd's Raft. The driver executes the
+/// items of each list in order.
 /// </summary>
 internal sealed class RaftEffects
 {
-    /// <summary>What to persist, if the member has a disk. <see cref="RaftCore.Flush"/> sets it, and the driver must pass each one on.</summary>
+    /// <summary>
+    /// The changes to persist, if the member has a disk. <see cref="RaftCore.Flush"/> sets this property, and the driver must pass every
+    /// request to the storage.
+    /// </summary>
     public WriteRequest? Write { get; set; }
 
     /// <summary>Rollbacks of committed entries.</summary>
     public List<RaftDivergence> Divergences { get; } = [];
 
-    /// <summary>The frames to send, in order per bond. The code that takes them owns one reference to each.</summary>
+    /// <summary>
+    /// The frames to send, in order on each connection. Frames are reference-counted, and the driver takes over one reference to each.
+    /// </summary>
     public List<OutgoingFrame> Frames { get; } = [];
 
-    /// <summary>The bonds to close, with their close codes. The core treats them as open until <see cref="RaftCore.BondDown"/>.</summary>
+    /// <summary>
+    /// The connections to close, with their close codes. The core treats them as open until <see cref="RaftCore.BondDown"/> is called.
+    /// </summary>
     public List<(long Bond, CloseCode Code)> Closes { get; } = [];
 
     public List<CommandCompletion> Commands { get; } = [];
@@ -35,10 +43,12 @@ internal sealed class RaftEffects
     /// <summary>Whether the group terminates because the data directory was restored from a stale copy.</summary>
     public bool IsStaleRestore { get; set; }
 
-    /// <summary>Majority: a leader whose term or log proves that it belongs to another history.</summary>
+    /// <summary>
+    /// In Majority mode, a leader whose term or log proves that it belongs to a separate bootstrap, restore or recovery of the group.
+    /// </summary>
     public PeerId? OtherHistoryOf { get; set; }
 
-    /// <summary>The status of the core at the end of the step. <see cref="RaftBatches.Complete"/> sets it.</summary>
+    /// <summary>The status of the core after these effects were produced. <see cref="RaftBatches.Complete"/> sets it.</summary>
     public RaftStatus Status { get; set; }
 
     /// <summary>Empties the batch, and releases the frames that the driver did not take.</summary>

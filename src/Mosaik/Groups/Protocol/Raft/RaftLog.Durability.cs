@@ -7,10 +7,13 @@ internal sealed partial class RaftLog
 {
     private LogIndex _stored;
 
-    /// <summary>The last index that this node may acknowledge: the durable index if it promises durability, otherwise the last index.</summary>
+    /// <summary>
+    /// The last index that this node may acknowledge. If acknowledgements must wait for an fsync, it is the last durable index; otherwise
+    /// it is the end of the log.
+    /// </summary>
     public LogIndex Stored => _settings.IsDurable ? _stored : Last.Index;
 
-    /// <summary>The changes of the log for the next write request, or null if the member has no disk.</summary>
+    /// <summary>Collects the log changes for the next write request. Null if the member has no disk.</summary>
     public WriteRequest? Writes { get; private set; }
 
     /// <summary>
@@ -19,7 +22,7 @@ internal sealed partial class RaftLog
     /// </summary>
     /// <param name="source">The log on the disk, which is released afterwards.</param>
     /// <param name="committed">The persisted commit index.</param>
-    /// <param name="voterSet">In Majority, the configuration entry of the restored snapshot, and its index.</param>
+    /// <param name="voterSet">In Majority mode, the configuration entry of the restored snapshot, and its index.</param>
     public void Restore(ILogStore source, LogIndex committed, (LogIndex Index, ConfigEntry Entry)? voterSet)
     {
         const int SliceBytes = 1 << 20;

@@ -5,20 +5,23 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// The state machine: committed entries are applied immediately, and queries read the current state.
+// Applies committed entries to the state machine as soon as they commit, and runs queries against the current state.
 internal sealed partial class RaftLog
 {
     private const int MaxApplyRun = 4096;
 
     private readonly List<ReadOnlyMemory<byte>> _run = [];
 
-    /// <summary>Whether the state machine has released its data, so that only a snapshot can make this member usable again.</summary>
+    /// <summary>
+    /// Whether the state machine has discarded its data to free memory. The member is then unusable until it installs a snapshot.
+    /// </summary>
     public bool IsUnloaded { get; private set; }
 
     /// <inheritdoc cref="Sync.ICatchUpHost.MakeRoomFor"/>
     public void MakeRoomFor(LogIndex snapshot, long bytes)
     {
-        // A member that lacks a committed entry cannot win an election, so no future leader needs its state.
+        // Unloading is safe only if the snapshot extends beyond the local log. This member then lacks a committed entry and cannot be
+        // elected, so its state is not needed.
         if (IsUnloaded || !_settings.IsMajority || snapshot <= Last.Index || _settings.LacksRoom?.Invoke(bytes) != true)
             return;
         IsUnloaded = _machine.LargeState?.TryUnload() == true;
@@ -28,7 +31,7 @@ internal sealed partial class RaftLog
 
     /// <summary>Commits and applies entries up to an index, or to the end of the log if that is lower.</summary>
     /// <param name="index">The new commit index.</param>
-    /// <param name="progress">On the leader, the tracker that knows why a voter is removed.</param>
+    /// <param name="progress">The leader's progress tracker, which supplies the reason for a voter's removal. Null on followers.</param>
     public void CommitUpTo(ulong index, ProgressTracker? progress = null)
     {
         index = Math.Min(index, Last.Index.Value);
@@ -41,7 +44,7 @@ internal sealed partial class RaftLog
     /// <summary>Whether a command from another member may be appended.</summary>
     public bool IsCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
 
-    /// <summary>Whether no command needs a higher feature level than the given one.</summary>
+    /// <summary>Whether all commands are supported at the given feature level.</summary>
     public bool FitsLevel(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int level)
     {
         foreach (var command in level < _settings.MaxLevel ? commands : [])

@@ -45,13 +45,13 @@ internal sealed partial class RaftLog
     /// <summary>The last committed and applied entry.</summary>
     public LogCursor Committed { get; private set; }
 
-    /// <summary>Majority: the configuration entries in the log.</summary>
+    /// <summary>In Majority mode, the configuration entries in the log.</summary>
     public ConfigLog Configs { get; } = new();
 
-    /// <summary>The active feature level, which is that of the last applied configuration entry.</summary>
+    /// <summary>The feature level in the last applied configuration entry.</summary>
     public int ActiveLevel => Configs.LastCommitted(Committed.Index.Value)?.Entry.Level ?? 1;
 
-    /// <summary>The lineage to send with entries of this log; null while the log is empty.</summary>
+    /// <summary>The lineage (bootstrap id) to send with entries of this log; null while the log is empty.</summary>
     public UniqueId? LineageToSend => Last.Index.IsZero ? null : _history.Lineage;
 
     private int MaxLostEntries => _machine.NeedsAllLostCommands ? int.MaxValue : 10_000;
@@ -73,11 +73,13 @@ internal sealed partial class RaftLog
         return true;
     }
 
-    /// <summary>Whether the local entry at the cursor's index is known to equal the sender's.</summary>
+    /// <summary>Whether the local entry at the cursor's index is known to equal the sender's entry.</summary>
     public bool IsSame(LogCursor cursor, BondView sender, UniqueId? lineage) =>
         _store.TermAt(cursor.Index) == cursor.Term && (_history.IsUnique(cursor.Term) || _history.AgreesWith(sender, lineage));
 
-    /// <summary>Whether the log already has the sender's entry at an index. Compares the bytes if the term does not prove it.</summary>
+    /// <summary>
+    /// Whether the log already contains the sender's entry at this index. Compares the payloads if equal terms are not sufficient proof.
+    /// </summary>
     public bool Holds(ulong index, LogEntry entry, BondView sender, UniqueId? lineage)
     {
         if (_store.TermAt(new LogIndex(index)) != entry.Term)
@@ -86,7 +88,9 @@ internal sealed partial class RaftLog
             || (_store.TryGet(new LogIndex(index), out var own) && own.Bytes.Span.SequenceEqual(entry.Bytes.Span));
     }
 
-    /// <summary>Appends an entry. Returns false for a configuration entry that may not follow the current voter set.</summary>
+    /// <summary>
+    /// Appends an entry. Returns false if it is a configuration entry that is not a valid transition from the current voter set.
+    /// </summary>
     public bool TryAppend(LogEntry entry)
     {
         if (_settings.IsMajority && !TryTrackConfig(Last.Index.Value + 1, entry.Bytes.Span))
@@ -104,8 +108,8 @@ internal sealed partial class RaftLog
     }
 
     /// <summary>
-    /// Removes the entries from an index onward because they conflict with the leader's, and rebuilds the state machine if some were committed.
-    /// Returns false if the group has terminated, has diverged or needs a snapshot instead.
+    /// Removes the entries from <paramref name="index"/> onward because they conflict with the leader's log. Rebuilds the state machine if
+    /// any were committed. Returns false if the group has terminated, has diverged, or needs a snapshot instead.
     /// </summary>
     public bool TryTruncate(ulong index, PeerId leader)
     {
@@ -145,18 +149,20 @@ internal sealed partial class RaftLog
             _store.PrunePrefix(upTo < limit ? upTo : limit);
     }
 
-    /// <summary>Restarts the log after a snapshot that the state machine has loaded. See <see cref="ICatchUpHost.Install"/>.</summary>
+    /// <summary>Resets the log to start after a snapshot that the state machine has loaded. See <see cref="ICatchUpHost.Install"/>.</summary>
     public void Install(
         PeerId leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voterSet, LogCursor? shared)
     {
         if (voterSet?.Entry.Level > _settings.MaxLevel)
             throw new InvalidDataException($"The snapshot from {leader:N} has feature level {voterSet.Value.Entry.Level}, which this release does not support.");
 
-        // Within one history, a voter set from before the commit index is the one that this node has committed last.
+        // If the snapshot's configuration entry is at or below the local commit index, it must match the local committed voter set. A
+        // mismatch means that the snapshot comes from an unrelated log.
         var isForeign = voterSet is var (index, entry) && index <= Committed.Index && Configs.Committed?.IsSameAs(entry.VoterSet) == false;
         if ((isForeign ? LogCursor.Zero : LastSurvivingEntry(snapshotCursor, lineage, shared)) is { } kept)
         {
-            // The state machine has loaded the snapshot already, but the journal still has the committed entries.
+            // A voter must not lose committed entries. Fail before changing the journal: only the in-memory state has been overwritten so
+            // far.
             if (_settings is { IsMajority: true, IsVoter: true })
                 throw new InvalidOperationException($"The snapshot of leader {leader} lacks committed entries of this node: the group has two histories.");
             var from = Committed;
@@ -192,11 +198,12 @@ internal sealed partial class RaftLog
     {
         var from = Committed;
 
-        // The leader's log has no entry from another bootstrap, however long it is.
+        // If the snapshot comes from a different bootstrap, no local entry survives.
         if (_history.IsOther(lineage) && !from.Index.IsZero)
             return LogCursor.Zero;
 
-        // If the log is compacted past the divergence point, the leader's bound is the best estimate, and no retained entry survives.
+        // "shared" is the leader's upper bound for the last common entry. If the logs diverged within the compacted prefix, use that bound
+        // as an estimate, and treat all retained entries as lost.
         if (shared is { } theirs)
         {
             var before = _store.Available.Start.Previous;
@@ -230,7 +237,7 @@ internal sealed partial class RaftLog
         return false;
     }
 
-    // After an invariant violation the state must not be used again, least of all to respond to other members.
+    // After an invariant violation, the state must not be used again. In particular, the node must not respond to other members.
     private void Terminate(string reason)
     {
         State = RaftState.Terminated;

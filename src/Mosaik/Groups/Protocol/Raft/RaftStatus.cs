@@ -8,8 +8,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft;
 
 /// <summary>
-/// The published status of a core at the end of a step. Changes are detected by this record's equality, so a new value needs to be added only here
-/// and in <see cref="RaftCore.Status"/>.
+/// The status that the Raft core publishes after processing its inputs. Changes are detected by record equality, so a new property needs to
+/// be added only here and in <see cref="RaftCore.Status"/>.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RaftStatus
@@ -22,24 +22,29 @@ internal readonly record struct RaftStatus
 
     public bool IsLeader { get; init; }
 
-    /// <summary>Whether this node leads, or follows with a verified log.</summary>
-    /// <remarks>It is false until the bootstrap is known to be committed, because the group cannot survive a member's loss before that.</remarks>
+    /// <summary>Whether this node is the leader, or is a follower whose log is known to match the leader's log.</summary>
+    /// <remarks>
+    /// False until the bootstrap entry is known to be committed, because until then the group cannot survive the loss of a member.
+    /// </remarks>
     public bool IsOnline { get => field && !QuorumStatus.IsBootstrapping; init; }
 
-    /// <summary>Whether this node's own tickets are valid.</summary>
+    /// <summary>Whether this node's own tickets (credentials) are valid.</summary>
     public bool IsAuthorized { get; init; }
 
-    /// <summary><see cref="RaftCore.IsVoterSetComplete"/>.</summary>
+    /// <summary>Whether this node is online and all voters are present. See <see cref="RaftCore.IsVoterSetComplete"/>.</summary>
     public bool IsVoterSetComplete { get; init; }
 
-    /// <summary>Whether this node is online and <see cref="QuorumPolicy.IsSettled"/> is true.</summary>
-    /// <remarks>Majority also needs an applied entry of the current term. Until then, acknowledged writes of earlier terms may be missing.</remarks>
+    /// <summary>Whether this node is online and its membership is stable (<see cref="QuorumPolicy.IsSettled"/>).</summary>
+    /// <remarks>
+    /// In Majority mode, the node must also have applied an entry of the current term. Until then, it may lack acknowledged writes from
+    /// earlier terms.
+    /// </remarks>
     public bool IsSettled { get; init; }
 
     /// <summary>Whether this node is a voter or a standby voter, and not a learner.</summary>
     public bool CanVote { get; init; }
 
-    /// <summary>Whether this node is in the last committed voter set; always true in Available.</summary>
+    /// <summary>Whether this node is in the last committed voter set; always true in Available mode.</summary>
     public bool IsVoter { get; init; }
 
     /// <summary>The last committed voter set. The instance stays the same until the set changes.</summary>
@@ -48,7 +53,7 @@ internal readonly record struct RaftStatus
     /// <inheritdoc cref="KnownMembers.Voters"/>
     public IReadOnlyList<VoterRecord> VoterRecords { get => field ?? []; init; }
 
-    /// <summary>Majority: the target size of the last committed voter set; 0 in Available.</summary>
+    /// <summary>In Majority mode, the target size of the last committed voter set; 0 in Available mode.</summary>
     public int TargetVoters { get; init; }
 
     public DeparturePhase Departure { get; init; }
@@ -59,19 +64,25 @@ internal readonly record struct RaftStatus
     /// <summary>How many voters are present, and how many a quorum needs.</summary>
     public QuorumStatus QuorumStatus { get; init; }
 
-    /// <summary>Whether this member has an empty log, and a bonded member has shown that it has entries.</summary>
+    /// <summary>Whether the local log is empty but a connected member is known to have entries.</summary>
     public bool HasPeerWithLog { get; init; }
 
     /// <summary>Why this node's participation is suspended, or null. The driver sets it.</summary>
     public GroupSuspension? Suspension { get; init; }
 
-    /// <summary>Majority: the identity of this member's history; null until it has one. The driver sets it.</summary>
+    /// <summary>
+    /// In Majority mode, identifies the bootstrap, restore or recovery that started this member's log; null until it is known. The driver
+    /// sets it.
+    /// </summary>
     public GroupHistory? History { get; init; }
 
-    /// <summary>Majority: a second history that an operator has to resolve, or null. The driver sets it.</summary>
+    /// <summary>In Majority mode, a split-brain conflict that an operator has to resolve, or null. The driver sets it.</summary>
     public HistoryConflict? Conflict { get; init; }
 
-    /// <summary>What keeps this voter from bootstrapping the group besides too few voters, as a clause. The driver sets it.</summary>
+    /// <summary>
+    /// A sentence fragment that explains why this voter may not bootstrap the group, if the reason is not a lack of voters. The driver sets
+    /// it.
+    /// </summary>
     public string? BootstrapObstacle { get; init; }
 
     /// <summary>On a leader, the number of members from which quorums are formed. Otherwise 0.</summary>

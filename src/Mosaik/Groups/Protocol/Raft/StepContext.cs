@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-/// <summary>The context that a core's components share while they process an input: the current time, and the effects to add to.</summary>
+/// <summary>The context that the Raft core's components share while they process an input: the current time, and the output effects.</summary>
 internal sealed class StepContext(BondTable bonds)
 {
     public TimeSpan Now { get; private set; }
@@ -18,7 +18,10 @@ internal sealed class StepContext(BondTable bonds)
         (Now, Effects) = (now, effects);
     }
 
-    /// <summary>Sends a frame on one specific bond. A later bond may lead to a restarted peer, which would misattribute a response.</summary>
+    /// <summary>
+    /// Sends a frame on one specific bond (connection). It is never sent on a later bond, because a restarted peer could mistake it for the
+    /// response to a new request.
+    /// </summary>
     public void Send(BondView to, SharedFrame frame, FrameKind kind = FrameKind.Message) =>
         Effects.Frames.Add(new OutgoingFrame(to.Number, IsForAll: false, frame, kind));
 

@@ -18,7 +18,9 @@ internal sealed class VoterSet
     /// <summary><see cref="Members"/> boxed once, so that every published status has the same instance.</summary>
     public IReadOnlyList<GroupMember> List { get; }
 
-    /// <summary>The voter count that the leader maintains; null in a group that was never resized, where it is the count of the bootstrap.</summary>
+    /// <summary>
+    /// The voter count that the leader maintains. Null if the group was never resized, in which case the initial voter count applies.
+    /// </summary>
     public int? TargetSize { get; }
 
     public int Count => Members.Length;

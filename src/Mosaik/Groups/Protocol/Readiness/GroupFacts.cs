@@ -11,35 +11,35 @@ internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
     /// <summary>Whether the group needs a quorum, as opposed to <see cref="Safety.Available"/>.</summary>
     public bool RequiresQuorum { get; init; }
 
-    /// <summary>Whether no known member has entries of the group, and the settings allow this node to bootstrap it.</summary>
+    /// <summary>Whether the group is new: no known member has log entries, and this node is allowed to bootstrap it.</summary>
     public bool IsNew { get; init; }
 
     public bool HasSettled { get; init; }
 
-    /// <summary>Why the group has terminated; null if it has not, or if it was closed.</summary>
+    /// <summary>The error that terminated the group. Null if the group is running or was closed normally.</summary>
     public Exception? Failure { get; init; }
 
-    /// <summary>Which voters are missing, as a clause; null if enough are present.</summary>
+    /// <summary>A sentence fragment that describes the missing voters, or null if enough voters are present.</summary>
     public string? MissingVoters { get; init; }
 
-    /// <summary>Whether the catalog has a peer that lists the group and has no bond with this node.</summary>
+    /// <summary>Whether a discovered peer announces membership in the group but is not connected to this member.</summary>
     public bool HasUnreachedMembers { get; init; }
 
-    /// <summary>Whether the absent voters are known, and the catalog has all of them.</summary>
+    /// <summary>Whether the nodes of all absent voters appear to be running, because they are in the discovery catalog.</summary>
     public bool AbsentVotersAreRunning { get; init; }
 
     /// <summary>Whether a peer has the group's data on its disk and does not have the group open.</summary>
     public bool IsClosedOnPeer { get; init; }
 
-    /// <summary>Whether the group has been ready on this node.</summary>
+    /// <summary>Whether the group has ever been ready on this node.</summary>
     public bool WasReady { get; init; }
 
-    /// <summary>The last verdict, or null before the first.</summary>
+    /// <summary>The result of the previous readiness check, or null for the first check.</summary>
     public ComponentReadiness? Previous { get; init; }
 
-    /// <summary>For how long the verdict has been <see cref="ComponentState.Bootstrapping"/>.</summary>
+    /// <summary>How long the readiness state has been <see cref="ComponentState.Bootstrapping"/>.</summary>
     public TimeSpan BootstrappingFor { get; init; }
 
-    /// <summary>For how long enough voters have been present without electing a leader; zero otherwise.</summary>
+    /// <summary>How long enough voters have been present without electing a leader. Zero if there is a leader or voters are lacking.</summary>
     public TimeSpan LeaderlessFor { get; init; }
 }

@@ -5,11 +5,11 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Readiness;
 
-/// <summary>Decides what a group contributes to the readiness of its node (docs/hosting.md#health).</summary>
+/// <summary>Decides how a group affects its node's readiness check (docs/hosting.md#health).</summary>
 /// <remarks>
-/// A rollout replaces the next replica when this one is ready, so an existing group keeps the node unready until the node has its data and
-/// its vote. A group that can bootstrap only after the rollout must not block readiness. That case needs evidence, because an isolated node
-/// also sees too few voters.
+/// A rolling update replaces the next replica as soon as this replica is ready. For an existing group, the node therefore stays unready
+/// until it has caught up and, if needed, has become a voter. A new group that can bootstrap only after more replicas are updated must not
+/// block readiness. The rule requires evidence that the group is new, because an isolated node also sees too few voters.
 /// </remarks>
 internal static class ReadinessRule
 {
@@ -18,7 +18,7 @@ internal static class ReadinessRule
     /// <summary>How long running members need to connect and to elect a leader.</summary>
     private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long it takes until a member that does not connect, or an election that does not finish, counts as failed.</summary>
+    /// <summary>The time after which a member that has not connected, or an election that has not finished, counts as failed.</summary>
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
     private static readonly ComponentReadiness Closed = new(ComponentState.AwaitingReplicas, $"is closed on its other voters. {Consequence}");
@@ -48,13 +48,16 @@ internal static class ReadinessRule
         return group.RequiresQuorum || group.WasReady ? ComponentReadiness.Ready : node.EvaluateJoining(group.Age, group.HasUnreachedMembers);
     }
 
-    /// <summary>The verdict for an offline group that waits for a roll-out; null if it may be offline for another reason.</summary>
+    /// <summary>
+    /// Returns the readiness of a group that is offline because a rolling update is incomplete, or null if it may be offline for another
+    /// reason.
+    /// </summary>
     private static ComponentReadiness? OfRollOut(GroupFacts group, ReadinessContext node)
     {
         var (core, voters) = (group.Core, group.Core.QuorumStatus);
 
-        // This checks HasSettled instead of having been online, because a node may briefly follow a leader whose quorum has already closed
-        // the group.
+        // Having been online briefly does not rule out this case, because a node can follow a leader whose other voters have already closed
+        // the group. Only a group whose membership has become stable is excluded.
         if (group.HasSettled || voters.Needed == 0)
             return null;
 
@@ -62,17 +65,20 @@ internal static class ReadinessRule
         var wasClosed = group.Previous == Closed || group.Previous == Reopening;
         var lacksVoters = core.Leader is null && voters.LacksQuorum;
 
-        // A killed member stays in the catalog for minutes. Only a node that is connected to a quorum stops waiting for it.
+        // A killed member stays in the discovery catalog for minutes. This node stops waiting for such a member only if it is connected to
+        // a quorum.
         var waited = node.TimeToJoin(group.Age);
         var hasHeardMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasQuorum && waited >= StallTimeout : waited >= GracePeriod);
 
-        // This handles a downgrade to a release that opens a group which the current release has dropped. The rollout restarts the voters,
-        // so they may be absent at times. The voter set on this node's disk may also be outdated, and then cannot elect a leader.
+        // Detect a group that the other voters have closed. This happens when the application is rolled back to a version that uses a group
+        // which the newer version no longer opens. The voters can be temporarily absent while the rollout restarts them. An election can
+        // also fail because the voter set on this node's disk is outdated.
         var isClosed = group.IsClosedOnPeer || (group.AbsentVotersAreRunning && node.HasQuorum) || (wasClosed && lacksVoters);
         if (isClosed && hasHeardMembers && (lacksVoters || group.LeaderlessFor >= GracePeriod))
             return Closed;
 
-        // Replicas that were ready without the group stay ready during the election. Otherwise all would be unready at once.
+        // Replicas that were ready while waiting for the group stay ready during its election. Otherwise all replicas would become unready
+        // together.
         if (!lacksVoters)
             return !wasAwaiting || group.BootstrappingFor >= StallTimeout ? null : wasClosed ? Reopening : Bootstrapping;
         return group.IsNew && hasHeardMembers && (wasAwaiting || node.HasFoundAll(group.Age))
@@ -81,7 +87,8 @@ internal static class ReadinessRule
     }
 
     /// <summary>
-    /// The result for a stopped group. It names only the type of an application's exception, because the message may contain user data.
+    /// Returns the readiness of a stopped group. For application exceptions, only the type is reported, because the message may contain
+    /// user data.
     /// </summary>
     private static ComponentReadiness OfTerminated(Exception? failure) => failure switch
     {

@@ -2,10 +2,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Rust;
 
-/// <summary>Limits the entries per request to a legacy peer, which sends them in one message of any size.</summary>
+/// <summary>
+/// Limits how many log entries are requested at a time from a legacy (Rust) peer. Such a peer returns all requested entries in one message,
+/// regardless of their size.
+/// </summary>
 /// <remarks>
-/// The limit starts small and doubles while responses stay small. An oversized message closes the bond, so the loss of a bond during a
-/// request halves the limit until a catch-up completes.
+/// The limit starts small, and doubles as long as the responses stay small. An oversized response closes the connection. If the connection
+/// closes during a request, the limit is therefore halved until a catch-up completes.
 /// </remarks>
 internal sealed class LegacyBatchLimit(long responseBytes)
 {
@@ -18,7 +21,7 @@ internal sealed class LegacyBatchLimit(long responseBytes)
     /// <summary>The current limit.</summary>
     public int Count => Math.Min(_next, _max);
 
-    /// <summary>Starts small again, because a new catch-up may need larger entries.</summary>
+    /// <summary>Resets the limit for a new catch-up, whose entries may be larger than the previous entries.</summary>
     public void Begin() => _next = First;
 
     public void OnRequest(PeerId member, ulong count) => _open[member] = (int)Math.Min(count, int.MaxValue);

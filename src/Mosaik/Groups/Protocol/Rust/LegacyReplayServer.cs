@@ -7,9 +7,10 @@ namespace Mosaik.Groups.Protocol.Rust;
 
 /// <summary>Serves entries to legacy peers, such as Rust members (docs/protocol/groups.md#plain-members).</summary>
 /// <remarks>
-/// A Rust member can wait forever after a partial response, so a request is held until its whole range can be served. It also times out
-/// after about 4 s without a complete message, so it is offered only what fits into one response, and more after each response. Its log
-/// position is unknown until its first request: if none arrives, the whole log is offered.
+/// A Rust member can hang after a partial response, so each request is deferred until its whole range is available. A Rust member also
+/// times out after about 4 s without a complete message. The server therefore advertises (offers) only as many entries as fit into one
+/// response, and offers more after each response. If the member does not request the first offered range, it presumably has those entries
+/// already, and the whole log is offered.
 /// </remarks>
 internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
 {
@@ -21,7 +22,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
 
     private readonly SortedDictionary<PeerId, Reader> _readers = [];
 
-    /// <summary>When <see cref="Advance"/> has something to do.</summary>
+    /// <summary>When <see cref="Advance"/> must be called next.</summary>
     public TimeSpan NextDeadline
     {
         get
@@ -33,11 +34,11 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
         }
     }
 
-    // Under a .NET leader, only the leader serves legacy peers, so that it knows which range comes next.
+    // If the leader is a .NET node, followers offer nothing. The leader then sees all requests, and knows which range the peer needs next.
     private ulong LastOffered => host.IsLeader || (host.Leader is { } leader && host.Bonds.Find(leader) is { IsExtended: false })
         ? served().End.Value : 0;
 
-    /// <summary>Handles an availability request.</summary>
+    /// <summary>Handles a peer's request for the range of available entries.</summary>
     public void Offer(BondView member)
     {
         if (!_readers.TryGetValue(member.Peer, out var reader))
@@ -60,7 +61,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
 
     public void Forget(PeerId member) => _readers.Remove(member);
 
-    /// <summary>Serves held requests, and offers new entries.</summary>
+    /// <summary>Serves deferred requests, and offers new entries.</summary>
     public void Advance(TimeSpan now)
     {
         if (now < NextDeadline)
@@ -140,7 +141,7 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
         /// <summary>The last index that was offered.</summary>
         public ulong Offered { get; set; }
 
-        /// <summary>The request that is held.</summary>
+        /// <summary>The range of the deferred request, or null.</summary>
         public LogRange? Requested { get; set; }
 
         /// <summary>Whether the peer has ever requested entries.</summary>

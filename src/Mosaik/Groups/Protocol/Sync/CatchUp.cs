@@ -5,8 +5,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
-/// One attempt of a follower to match its leader's log. It buffers the leader's new entries while a subclass fetches the missing log
-/// suffix or a snapshot in its wire protocol, and then appends them. It is discarded when the term, the leader or the leader's bond changes.
+/// One attempt by a follower to catch up with its leader. A subclass fetches the missing entries or a snapshot. Meanwhile this class
+/// buffers the leader's new entries, which are appended at the end. The attempt is discarded when the term, the leader or the connection to
+/// the leader changes.
 /// </summary>
 internal abstract class CatchUp
 {
@@ -16,7 +17,7 @@ internal abstract class CatchUp
         Leader = leader;
         LeaderLineage = first.Tail.Lineage;
 
-        // A Rust leader never resends the entries that a full buffer drops.
+        // The heap limit is not applied under a Rust leader, because that leader never resends entries that were dropped from the buffer.
         Buffered = new CatchUpBuffer(leader.IsExtended ? Math.Min(maxBufferedBytes, host.Settings.HeapBufferBytes) : maxBufferedBytes);
         Buffered.Add(first);
     }
@@ -24,7 +25,7 @@ internal abstract class CatchUp
     /// <summary>When <see cref="Advance"/> is due.</summary>
     public abstract TimeSpan NextDeadline { get; }
 
-    /// <summary>The bytes of the current snapshot that have arrived, or null if the leader never compacts its log.</summary>
+    /// <summary>The number of snapshot bytes received so far, or null if the group does not use snapshots.</summary>
     public ulong? SnapshotBytes { get; protected set; }
 
     public CatchUpBuffer Buffered { get; }
@@ -33,19 +34,19 @@ internal abstract class CatchUp
 
     protected BondView Leader { get; }
 
-    /// <summary>The bootstrap id in the leader's latest message.</summary>
+    /// <summary>The id of the bootstrap that started the leader's log, as sent in the leader's latest message.</summary>
     protected UniqueId? LeaderLineage { get; private set; }
 
     /// <summary>Whether the catch-up has completed, or the group cannot continue. No further requests are sent.</summary>
     protected bool IsDone { get; private set; }
 
-    /// <summary>Handles a response. Returns false for a protocol violation, which closes the sender's bond.</summary>
+    /// <summary>Handles a response. Returns false for a protocol violation, which closes the connection to the sender.</summary>
     public abstract bool Receive(BondView sender, ReadOnlyMemory<byte> message);
 
-    /// <summary>Sends the requests that are due, including the first ones.</summary>
+    /// <summary>Sends the initial requests, and any later requests that are due.</summary>
     public abstract void Advance(TimeSpan now);
 
-    /// <summary>Buffers entries of the leader that cannot be appended yet.</summary>
+    /// <summary>Buffers a message from the leader whose entries cannot be appended yet.</summary>
     public virtual void Buffer(in AppendEntries message)
     {
         LeaderLineage = message.Tail.Lineage;
@@ -56,7 +57,7 @@ internal abstract class CatchUp
     {
     }
 
-    /// <summary>Handles the loss of a member other than the leader.</summary>
+    /// <summary>Handles a lost connection to a member other than the leader.</summary>
     public abstract void BondDown(BondView bond);
 
     /// <inheritdoc cref="ICatchUpHost.TryTruncate"/>

@@ -2,14 +2,14 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>A bounded, contiguous run of the leader's entries that arrive during a catch-up.</summary>
+/// <summary>A bounded buffer for the contiguous entries that the leader sends while a follower is catching up.</summary>
 internal sealed class CatchUpBuffer(long maxBytes)
 {
     private readonly List<AppendEntries> _messages = [];
     private ulong _end;
     private long _bytes;
 
-    /// <summary>The entry that precedes the buffer, up to which the log must be fetched.</summary>
+    /// <summary>The entry just before the first buffered entry. The catch-up must fetch the log up to this entry.</summary>
     public LogCursor Target { get; private set; }
 
     public IReadOnlyList<AppendEntries> Messages => _messages;
@@ -43,7 +43,7 @@ internal sealed class CatchUpBuffer(long maxBytes)
         _bytes += message.Entries.Size;
     }
 
-    // A message that exceeds the whole buffer is fetched like the entries before it.
+    // A message that is larger than the buffer is dropped. Move the target past it, so that the catch-up fetches its entries too.
     private void SkipPast(in AppendEntries message)
     {
         var last = message.Previous.Term;

@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <summary>The operations with which a <see cref="CatchUp"/> repairs the local log.</summary>
 internal interface ICatchUpHost : ISyncHost
 {
-    /// <summary>The batch size for requests to legacy peers, which outlives a catch-up.</summary>
+    /// <summary>The batch size limit for requests to Rust peers. It is kept across catch-ups.</summary>
     LegacyBatchLimit LegacyBatchLimit { get; }
 
     RandomSource Random { get; }
@@ -17,7 +17,9 @@ internal interface ICatchUpHost : ISyncHost
     /// <inheritdoc cref="RaftLog.IsUnloaded"/>
     bool IsUnloaded { get; }
 
-    /// <summary>Unloads the state if the heap cannot hold it beside an incoming snapshot (docs/protocol/groups.md#memory).</summary>
+    /// <summary>
+    /// Discards the state machine's data if the heap cannot hold both that data and an incoming snapshot (docs/protocol/groups.md#memory).
+    /// </summary>
     /// <param name="snapshot">The last entry of the snapshot, which is committed.</param>
     /// <param name="bytes">The memory that the snapshot occupies so far.</param>
     void MakeRoomFor(LogIndex snapshot, long bytes);
@@ -26,22 +28,23 @@ internal interface ICatchUpHost : ISyncHost
     bool IsWellFormed(EntryBlock entries);
 
     /// <summary>
-    /// Truncates the log, and rebuilds the state machine if entries were committed. Returns false if the group cannot continue.
+    /// Truncates the log, and rebuilds the state machine if committed entries were removed. Returns false if the group cannot continue.
     /// </summary>
     bool TryTruncate(LogIndex from, PeerId leader);
 
-    /// <summary>Appends an entry of the leader. Returns false if the entry is invalid at that position.</summary>
+    /// <summary>Appends an entry from the leader's log. Returns false if the entry is invalid at that position.</summary>
     bool TryAppend(LogEntry entry);
 
-    /// <summary>Records that the local entries of term 1 belong to the leader's bootstrap.</summary>
+    /// <summary>Records that the local entries of term 1 come from the same bootstrap as the leader's entries.</summary>
     void AdoptBootstrap(BondView leader, UniqueId? lineage);
 
     /// <summary>
-    /// Restarts the log after a snapshot that the state machine has loaded, and reports a divergence if committed entries are lost. With
-    /// Safety.Majority, entries after the snapshot are kept if the log has the snapshot's last entry.
+    /// Resets the log to start after a snapshot that the state machine has loaded, and reports a rollback if committed entries are lost. In
+    /// Majority mode, later entries are kept if the log contains the snapshot's last entry.
     /// </summary>
     /// <remarks>
-    /// <paramref name="shared"/> is the last entry that both histories can have, or null if the leader has reported no divergence.
+    /// <paramref name="shared"/> is an upper bound for the last entry that the local log and the leader's log have in common. It is null if
+    /// the leader has reported no divergence.
     /// </remarks>
     void Install(
         BondView leader, LogCursor snapshotCursor, UniqueId? lineage, (LogIndex Index, ConfigEntry Entry)? voters,

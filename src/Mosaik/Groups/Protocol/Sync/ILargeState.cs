@@ -4,17 +4,21 @@ namespace Mosaik.Groups.Protocol.Sync;
 internal interface ILargeState
 {
     /// <summary>
-    /// The immutable copies that the state has made of parts of the commands that were just applied, in their order. The log refers to them
-    /// instead of keeping its own, and clears the list.
+    /// The immutable byte ranges that the state machine has copied out of the commands that it just applied, in command order. To save
+    /// memory, the log references these copies instead of keeping the same bytes twice. The log then clears the list.
     /// </summary>
     List<ReadOnlyMemory<byte>> CopiedValues { get; }
 
-    /// <summary>The estimated bytes of the state on the heap, which count against the node's quota. They are read after every step.</summary>
+    /// <summary>
+    /// The estimated heap size of the state, in bytes. It counts against the node's quota, and is read after every event loop iteration.
+    /// </summary>
     long StateBytes { get; }
 
-    /// <summary>The estimated bytes of the removals that a change feed remembers.</summary>
+    /// <summary>The estimated size of the deletion markers that are kept for the change feed, in bytes.</summary>
     long TombstoneBytes => 0;
 
-    /// <summary>Releases the data until a snapshot is loaded. Returns false if there is nothing worth releasing.</summary>
+    /// <summary>
+    /// Discards the state's data to free memory until a snapshot is loaded. Returns false if that would not free enough to be worthwhile.
+    /// </summary>
     bool TryUnload();
 }

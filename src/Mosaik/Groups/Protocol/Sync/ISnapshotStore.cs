@@ -3,14 +3,17 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <summary>Saves and restores the snapshots of a state machine for the journal.</summary>
 internal interface ISnapshotStore
 {
-    /// <summary>Whether the log on the disk must be kept after another member's snapshot replaced it, because it has unmerged writes.</summary>
+    /// <summary>
+    /// Whether the old log must stay on disk after a peer's snapshot has replaced it, because it contains writes that have not been merged
+    /// yet.
+    /// </summary>
     bool NeedsOldLog => false;
 
     /// <summary>Takes a snapshot of the current state. It is read piece by piece while the state machine continues to apply commands.</summary>
     ISnapshotReader Save();
 
     /// <summary>Restores a new state machine from a snapshot. An exception stops the group.</summary>
-    /// <param name="pieces">The snapshot, which each enumeration reads from the disk.</param>
+    /// <param name="pieces">The snapshot's chunks. They are read from disk again on each enumeration.</param>
     /// <param name="cursor">The last entry that the snapshot includes.</param>
     void Restore(IEnumerable<ReadOnlyMemory<byte>> pieces, LogCursor cursor);
 }

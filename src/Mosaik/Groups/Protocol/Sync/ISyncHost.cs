@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>The view of the Raft core that serving and merging need. It can send and propose, but cannot change the log.</summary>
+/// <summary>
+/// The view of the Raft core that is used to serve catch-ups and to merge writes after a partition. It can send messages and propose
+/// commands, but cannot modify the log.
+/// </summary>
 internal interface ISyncHost
 {
     RaftSettings Settings { get; }
@@ -23,15 +26,18 @@ internal interface ISyncHost
     /// <summary>The last committed voter configuration and its index. It is null before the bootstrap, and with Safety.Available.</summary>
     (LogIndex Index, ConfigEntry Entry)? CommittedConfigEntry { get; }
 
-    /// <summary>Whether the group has or had legacy peers. Two entries with the same index and term may then differ.</summary>
+    /// <summary>
+    /// Whether the group has ever had a member without the .NET extensions, such as a Rust node. Two entries with the same index and term
+    /// may then differ.
+    /// </summary>
     bool IsMixed { get; }
 
     bool IsLeader { get; }
 
-    /// <summary>Whether this node is the leader, or has verified that its log matches the leader's.</summary>
+    /// <summary>Whether this node is the leader, or has verified that its log matches the leader's log.</summary>
     bool Online { get; }
 
-    /// <summary>The time of the current step.</summary>
+    /// <summary>The time of the input that the core is currently processing.</summary>
     TimeSpan Now { get; }
 
     /// <summary>The bootstrap id to send with entries of this log, or null if none is needed.</summary>
@@ -46,7 +52,7 @@ internal interface ISyncHost
     /// <summary>Whether the local log has the same entry as the sender's log at a cursor.</summary>
     bool IsSameEntry(LogCursor cursor, BondView sender, UniqueId? lineage);
 
-    /// <summary>Whether the local entries of term 1 are known to come from the same bootstrap as the sender's.</summary>
+    /// <summary>Whether the local entries of term 1 are known to come from the same bootstrap as the sender's entries.</summary>
     bool AgreesOnBootstrap(BondView sender, UniqueId? lineage);
 
     /// <summary>The match index of a member, or zero if this node is not the leader.</summary>
@@ -56,11 +62,15 @@ internal interface ISyncHost
     bool TryFeed(ReadOnlyMemory<byte> command);
 
     /// <summary>
-    /// Proposes commands ahead of the call that is being submitted. They are dropped if that call is lost, or if they are too large.
+    /// Proposes commands to be appended just before the call that is currently being submitted. They are dropped if that call is lost, or
+    /// if they are too large to forward.
     /// </summary>
     void ProposeBefore(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
 
-    /// <summary>On the leader, resends the entries after a cursor to one member. A long suffix is sent one page per request.</summary>
+    /// <summary>
+    /// On the leader, resends the entries that follow <paramref name="cursor"/> to one member. If there are many entries, only the first
+    /// page is sent.
+    /// </summary>
     void Resend(BondView to, LogCursor cursor);
 
     /// <summary>The last committed entry that installing a snapshot would keep, or null if no entry is known to be rolled back.</summary>

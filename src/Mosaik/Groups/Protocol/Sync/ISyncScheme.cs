@@ -29,6 +29,6 @@ internal enum SyncReception
     /// <summary>The message is a response, which belongs to the <see cref="CatchUp"/>.</summary>
     ForCatchUp,
 
-    /// <summary>The message is a protocol violation, which closes the bond.</summary>
+    /// <summary>The message is a protocol violation, so the connection is closed.</summary>
     Malformed,
 }

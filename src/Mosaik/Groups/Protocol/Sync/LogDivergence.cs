@@ -3,14 +3,20 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <summary>Finds the divergence point of two logs from their terms, which never decrease along a log.</summary>
 internal static class LogDivergence
 {
-    /// <summary>The last entry that the leader can share with a member's committed log, or null if no divergence can be proved.</summary>
+    /// <summary>
+    /// Returns an upper bound for the last entry that the leader's log shares with a member's committed log, or null if the logs are not
+    /// known to diverge.
+    /// </summary>
     public static LogCursor? Before(ISyncHost leader, LogCursor committed) =>
         !leader.Settings.IsMajority && committed.Index >= leader.Log.Available.Start
             && LastShared(leader.Log, committed) is { } shared && shared != committed
             ? shared
             : null;
 
-    /// <summary>The last entry that a log can share with another log that has the given end, or null if that entry was compacted.</summary>
+    /// <summary>
+    /// Returns the last entry of <paramref name="log"/> that could also be in another log that ends at <paramref name="end"/>, or null if
+    /// that entry was compacted.
+    /// </summary>
     public static LogCursor? LastShared(ILogStore log, LogCursor end)
     {
         var first = log.Available.Start.Value;

@@ -29,8 +29,8 @@ internal sealed partial class LogReplayCatchUp
     }
 
     /// <summary>
-    /// The first index to request. It overlaps the previous entry, unless that entry does not exist, was already compared, or does not fit
-    /// into the batch.
+    /// Returns the first index to request for a range. A request normally starts one entry early, so that the overlap can be checked
+    /// against the local log. The overlap is omitted if that entry does not exist, was already compared, or does not fit into the batch.
     /// </summary>
     private ulong FirstRequested(ulong start) =>
         _probe == 0 && start > 1 && start != _comparedAt && Host.Settings.ReplayBatchSize > 1 ? start - 1 : start;
@@ -38,8 +38,8 @@ internal sealed partial class LogReplayCatchUp
     private bool MayAskLeader => Host.Now >= _leaderBackoffUntil && _ranges.OpenOf(Leader.Peer) < LeaderRequests;
 
     /// <summary>
-    /// Prefers an idle follower. The leader serves the ranges that are compared with local entries, that have no overlap, or that no
-    /// follower has.
+    /// Chooses the member to fetch a range from, preferring an idle follower. The leader is used if the range will be compared with
+    /// existing local entries, if the request has no overlap to check, or if no follower has the range.
     /// </summary>
     private PeerId? ChooseSource(ulong start, ref ulong end)
     {

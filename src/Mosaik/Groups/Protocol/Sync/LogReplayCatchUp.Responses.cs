@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-// Handles responses.
+// Handles the responses to fetch requests. Each request normally starts one entry early, and this overlap is checked against the local log.
 internal sealed partial class LogReplayCatchUp
 {
     private bool OnFetched(BondView sender, ReplayMessage.FetchResponse response)
@@ -13,7 +13,7 @@ internal sealed partial class LogReplayCatchUp
         if (!Host.IsWellFormed(response.Entries))
             return false;
 
-        // Two requests can start at the same index because of the overlap. The response belongs to one that covers it.
+        // Because of the overlap, two requests can start at the same index. Choose a request whose range contains the whole response.
         var range = _ranges.FindOpen(
             sender.Peer, p => FirstRequested(p.Start) == response.Range.Start.Value && response.Range.End.Value < p.End);
         if (!sender.IsExtended)
@@ -69,7 +69,8 @@ internal sealed partial class LogReplayCatchUp
             BackOff(sender);
     }
 
-    // The overlapping entry filled the whole response. After it is compared, the range is requested without it.
+    // The response had space only for the overlapping entry. Compare that entry now, so that the range can be requested again without the
+    // overlap.
     private void OnOnlyOverlap(BondView sender, RequestedRange<EntryBlock> range, EntryBlock entries)
     {
         _ranges.Drop(range);
@@ -96,10 +97,11 @@ internal sealed partial class LogReplayCatchUp
             _offers.Remove(sender.Peer);
     }
 
-    // An entry with a later term than the target comes from a leader that this node does not know yet.
+    // An entry with a higher term than the catch-up target comes from a newer leader, which this node does not know yet.
     private bool IsOfLaterTerm(EntryBlock entries) => entries.GreatestTerm > Buffered.Target.Term;
 
-    // The leader itself may have stepped down and adopted another bootstrap since its last message.
+    // Whether the sender's log comes from the same bootstrap as the leader's log. Even the leader is checked, because it may have stepped
+    // down and adopted another log since its last AppendEntries.
     private bool SharesBootstrap(BondView sender, UniqueId? lineage)
     {
         if (Host.Settings.IsMajority)

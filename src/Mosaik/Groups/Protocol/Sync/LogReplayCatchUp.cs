@@ -8,12 +8,13 @@ namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>Catches up by log replay: finds the common prefix, truncates the conflicting suffix, and fetches the missing entries.</summary>
 /// <remarks>
-/// <para>It probes single entries of the leader, halving the index from the commit index until one matches. From there it fetches ranges
-/// and compares them with the local entries; the first conflict truncates the log. If the two logs may come from different bootstraps, it
-/// starts at index 1 and compares bytes.</para>
-/// <para>Local entries are compared only with the leader's. Later ranges may come from any member that has committed them. Each request
-/// overlaps the previous range by one entry, and the term at the target must match the leader's. After a mismatch, it restarts with the
-/// leader as the only source. One request per member and two to the leader are in flight, for at most <see cref="MaxRanges"/> ranges.</para>
+/// <para>To find the common prefix, the follower fetches single entries from the leader. It starts at its commit index, and halves the
+/// index until an entry matches. It then fetches the following ranges, and truncates its log at the first entry that differs. If the two
+/// logs may come from different bootstraps, it starts at index 1 and also compares the payloads.</para> <para>Existing entries are compared
+/// only with the leader's log, but missing entries may come from any member that has committed them. Two checks guard against a wrong
+/// source: each request overlaps the previous range by one entry, and the last fetched entry (the target) must have the term that the
+/// leader announced. After a mismatch with the leader, the catch-up restarts with the leader as its only source.</para> <para>At most one
+/// request per follower and two requests to the leader are in flight, and at most <see cref="MaxRanges"/> ranges are pending.</para>
 /// </remarks>
 internal sealed partial class LogReplayCatchUp : CatchUp
 {
@@ -27,7 +28,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     // The entries that followers can serve. The start of each range is exclusive.
     private readonly SortedDictionary<PeerId, LogRange> _offers = [];
 
-    // Members whose entries conflict with the leader's. They are not asked again.
+    // Members that have sent entries that conflict with the leader's log. No more entries are requested from them.
     private readonly HashSet<PeerId> _distrusted = [];
 
     // The index that is being probed, or 0 once the common prefix is known.
@@ -116,7 +117,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         _ranges.Begin(1, Target + 1);
     }
 
-    // Log matching does not hold in term 1, which every bootstrap uses, or in a group with legacy peers.
+    // Equal index and term do not imply equal entries in term 1, which every bootstrap uses, or in a group with Rust members.
     private bool NeedsByteComparison => !Host.Settings.IsMajority && !Host.Log.Last.Index.IsZero
         && (Host.IsMixed || Host.Log.TermAt(LogIndex.One) == Term.One) && !Host.AgreesOnBootstrap(Leader, LeaderLineage);
 
@@ -181,7 +182,8 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         return TryTruncate(from);
     }
 
-    // The overlapping entry differs. If the leader sent it, the local entry is wrong; otherwise the sender's is.
+    // Handles a mismatch. If the leader sent the entry, the local log is wrong and the catch-up restarts. Otherwise the sender's log is
+    // wrong.
     private bool Refuse(PeerId source)
     {
         if (source == Leader.Peer)
@@ -197,7 +199,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         return false;
     }
 
-    // Returns the last local entry after the target that matches the buffered entries.
+    // Returns the index up to which the local entries after the target match the leader's buffered entries.
     private ulong LastOfLeader()
     {
         var last = Target;

@@ -3,9 +3,13 @@ using Mosaik.Groups.Protocol.Rust;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>Serves log entries. The leader serves all of its entries, and an online follower serves the committed ones.</summary>
+/// <summary>
+/// Serves log entries to members that are catching up. The leader serves its whole log, and an online follower serves only committed
+/// entries.
+/// </summary>
 /// <remarks>
-/// A response has at least one entry, and otherwise at most one batch and 4 MiB. <see cref="LegacyReplayServer"/> serves legacy peers.
+/// A response is limited to the configured batch size and to 4 MiB, although a single entry may be larger. Rust peers are served by
+/// <see cref="LegacyReplayServer"/>.
 /// </remarks>
 internal sealed class LogReplayProvider : SyncProvider
 {

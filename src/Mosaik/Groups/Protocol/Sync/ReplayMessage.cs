@@ -24,7 +24,9 @@ internal abstract record ReplayMessage
         FetchResponse = 3,
     }
 
-    /// <summary>Reads a StateSync message, without the bond tag; entries are slices of it.</summary>
+    /// <summary>
+    /// Decodes a StateSync message whose leading connection-level tag has been removed. The returned entries are slices of the message.
+    /// </summary>
     public static ReplayMessage? Read(ReadOnlyMemory<byte> message, bool isExtended)
     {
         var reader = new PostcardReader(message.Span);
@@ -108,12 +110,12 @@ internal abstract record ReplayMessage
     /// <summary>Asks which entries a member can serve.</summary>
     internal sealed record AvailabilityRequest : ReplayMessage;
 
-    /// <summary>The range from the last compacted index to the last index that is served.</summary>
+    /// <summary>The entries that a member can serve. The range's start is exclusive: it is the last compacted index.</summary>
     internal sealed record AvailabilityResponse(LogRange Range, UniqueId? Lineage) : ReplayMessage;
 
     /// <summary>Requests a range of entries.</summary>
     internal sealed record FetchRequest(LogRange Range) : ReplayMessage;
 
-    /// <summary>The available part of the requested range, or 0..=0 if there is none.</summary>
+    /// <summary>The available part of the requested range. If no entry is available, both bounds of the range are 0.</summary>
     internal sealed record FetchResponse(LogRange Range, EntryBlock Entries, UniqueId? Lineage) : ReplayMessage;
 }

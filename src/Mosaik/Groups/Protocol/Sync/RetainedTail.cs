@@ -3,29 +3,33 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
-/// Decides how much of the committed log is kept: a tail of fixed size for members that were away briefly and, on the leader, the
-/// entries before that tail which a member needs to finish its catch-up (docs/protocol/groups.md#retention-during-a-catch-up).
+/// Decides which committed entries log compaction must keep (docs/protocol/groups.md#retention-during-a-catch-up). Every member keeps a
+/// fixed-size tail for peers that were briefly disconnected. The leader also holds older entries for members that are catching up.
 /// </summary>
 /// <param name="host">The group.</param>
 /// <param name="maxEntries">The maximum number of entries in the fixed tail.</param>
 /// <param name="maxBytes">The maximum size of the fixed tail in bytes.</param>
-/// <param name="catchUpBytes">The bytes kept before the tail for a member that has not received any part of a snapshot.</param>
+/// <param name="catchUpBytes">
+/// The base allowance, in bytes, for entries held for one member. The allowance grows as the member receives a snapshot.
+/// </param>
 internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes, long catchUpBytes)
 {
     private const int EntryOverhead = 32;
 
-    /// <summary>A member that receives a snapshot at half the rate of the writes, or faster, never exceeds its allowance.</summary>
+    /// <summary>
+    /// The extra allowance per snapshot byte received. It suffices if the snapshot is transferred at least half as fast as the log grows.
+    /// </summary>
     private const int BytesPerSnapshotByte = 2;
 
-    /// <summary>Bounds the allowance whatever a member reports.</summary>
+    /// <summary>Caps the snapshot size that a member can report, and therefore its allowance.</summary>
     private const ulong MaxSnapshotBytes = 4UL << 30;
 
     private static readonly TimeSpan HoldTime = TimeSpan.FromSeconds(60);
 
-    // At most one for each member that has answered within HoldTime.
+    // At most one hold per member. A hold expires unless a response renews it within HoldTime.
     private readonly Dictionary<PeerId, Hold> _holds = [];
 
-    // The entries from _firstHeld up to before _first are held; those from _first to _last are the fixed tail.
+    // The indices in [_firstHeld, _first) are held for catch-ups. The indices in [_first, _last] are the fixed tail.
     private ulong _firstHeld = 1;
     private ulong _first = 1;
     private ulong _last;
@@ -35,13 +39,13 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     /// <summary>The size of the fixed tail.</summary>
     public long Bytes => _bytes;
 
-    /// <summary>The size that the node's memory allows for the fixed tail.</summary>
+    /// <summary>An additional byte limit for the fixed tail, derived from the node's memory limit.</summary>
     public long Limit { get; set; } = long.MaxValue;
 
-    /// <summary>The last entry that is not kept.</summary>
+    /// <summary>The highest index that may be compacted.</summary>
     public LogIndex SafeToPrune => new(_firstHeld - 1);
 
-    /// <summary>Adds the committed entries, and releases those that are no longer needed.</summary>
+    /// <summary>Accounts for newly committed entries, and releases the old entries that are no longer needed.</summary>
     public void Advance(LogIndex committed)
     {
         var pruned = host.Log.Available.Start.Value;
@@ -68,8 +72,8 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
 
     /// <summary>Records a member's response on the leader. Returns whether held entries can be released now.</summary>
     /// <param name="member">The member.</param>
-    /// <param name="last">The last entry that it has.</param>
-    /// <param name="snapshotBytes">The bytes of a snapshot that it has received; null if it is not catching up.</param>
+    /// <param name="last">The last log index that the member has reported.</param>
+    /// <param name="snapshotBytes">The number of snapshot bytes that the member has received, or null if it is not catching up.</param>
     public bool OnResponse(PeerId member, LogIndex last, ulong? snapshotBytes)
     {
         if (!_holds.TryGetValue(member, out var hold))
@@ -79,12 +83,12 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
             _holds.Add(member, hold = new Hold());
         }
 
-        // A member from the other side of a partition may report an index that this log reaches only later.
+        // Cap the index, because a member from the other side of a partition may report an index beyond the end of the local log.
         if (last != hold.Reported)
             (hold.Reported, hold.After) = (last, Math.Min(last.Value, _last));
         hold.SnapshotBytes = Math.Max(hold.SnapshotBytes, (long)Math.Min(snapshotBytes ?? 0, MaxSnapshotBytes));
 
-        // The hold outlasts the catch-up, because the member may fall behind again while it saves the snapshot.
+        // Keep the hold for a while after the catch-up, because the member may fall behind again while it saves the snapshot.
         if (snapshotBytes is not null || hold.After + 1 < _first)
             hold.Until = host.Now + HoldTime;
         return CanRelease();
@@ -117,7 +121,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     private long SizeOf(ulong index) =>
         host.Log.TryGet(new LogIndex(index), out var entry) ? entry.Bytes.Length + EntryOverhead : 0;
 
-    /// <summary>The claim of one member on the entries after an index.</summary>
+    /// <summary>Prevents compaction of the entries that one member still needs.</summary>
     private sealed class Hold
     {
         public LogIndex Reported { get; set; }

@@ -3,10 +3,16 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>Queues requests for snapshot chunks and serves one per step, so that a pipelining receiver does not stall the group.</summary>
+/// <summary>
+/// Queues requests for snapshot chunks, and serves one request per step (event loop iteration). A receiver that sends many requests at a
+/// time therefore cannot stall the group.
+/// </summary>
 internal sealed class ServingQueue<T>(ISyncHost host)
 {
-    /// <summary>The limit per member, which exceeds any receiver's window. Further requests are ignored.</summary>
+    /// <summary>
+    /// The maximum number of queued requests per member. Further requests are ignored, but a correct receiver never has this many in
+    /// flight.
+    /// </summary>
     private const int MaxQueued = 64;
 
     private readonly List<(BondView Requester, T Request)> _waiting = [];
@@ -28,7 +34,7 @@ internal sealed class ServingQueue<T>(ISyncHost host)
         return false;
     }
 
-    /// <summary>Starts a step, and returns the request to serve in it.</summary>
+    /// <summary>Called at the start of each step. Dequeues the next request to serve, if there is one.</summary>
     public bool TryNext([MaybeNullWhen(false)] out BondView requester, [MaybeNullWhen(false)] out T request)
     {
         _hasServedInStep = _waiting.Count > 0;

@@ -4,12 +4,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>Catches up a state machine with snapshots: from the leader's retained entries, or from another member's snapshot.</summary>
+/// <summary>
+/// Catches up a follower whose state machine supports snapshots, using either the leader's retained entries or another member's snapshot.
+/// </summary>
 /// <remarks>
-/// If the leader still has this node's last committed entry, the suffix is fetched from the leader. Matching local entries are kept,
-/// because the leader may count them toward a quorum. Otherwise a member, preferably a follower, offers a snapshot. The leader confirms
-/// the snapshot's last entry, and then the pieces and the suffix are fetched. A state machine with its own transfer fetches its data
-/// before it is loaded. After a timeout the catch-up restarts, with another source if there is one.
+/// <para>If the leader still has this node's last committed entry, the following entries are fetched from the leader. Matching local
+/// entries are kept, because the leader may already count them toward a quorum.</para> <para>Otherwise this node requests a snapshot,
+/// preferably from a follower, and asks the leader to confirm the snapshot's last entry. It then fetches the snapshot in pieces (chunks),
+/// followed by the remaining entries. For an <see cref="IFetchingStore"/>, the pieces only describe the snapshot, and the state machine
+/// downloads the data itself. After a timeout, the catch-up restarts with another source if possible.</para>
 /// </remarks>
 internal sealed class StateCatchUp : CatchUp
 {
@@ -17,7 +20,7 @@ internal sealed class StateCatchUp : CatchUp
     private const int MaxInFlight = 32;
     private const int MaxBytesInFlight = 8 * 1024 * 1024;
 
-    // This allows for a slow link. A member that has failed is detected sooner, by the loss of its bond.
+    // The timeout is long enough for a slow link. A failed member is detected sooner, when its connection closes.
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan Backoff = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
@@ -37,7 +40,7 @@ internal sealed class StateCatchUp : CatchUp
     private IStateFetch? _fetch;
     private bool _isMalformed;
 
-    // The last entry that both logs can have, if the leader has reported a divergence.
+    // An upper bound for the last entry shared with the leader's log, if the leader has reported a divergence.
     private LogCursor? _shared;
 
     public StateCatchUp(ICatchUpHost host, IStateStore store, TermHistory terms, BondView leader, in AppendEntries first)
@@ -178,7 +181,7 @@ internal sealed class StateCatchUp : CatchUp
         {
             _pieces.Enqueue(piece.Bytes);
             SnapshotBytes += (ulong)piece.Bytes.Length;
-            Host.MakeRoomFor(_offer!.Cursor.Index, (long)SnapshotBytes.GetValueOrDefault()); // the phase follows an offer
+            Host.MakeRoomFor(_offer!.Cursor.Index, (long)SnapshotBytes.GetValueOrDefault()); // _offer is set in this phase
             _inFlight--;
             _largest = Math.Max(_largest, piece.Bytes.Length);
             AskForPieces();
@@ -194,23 +197,25 @@ internal sealed class StateCatchUp : CatchUp
     /// <summary>Polls the state machine's own transfer. Returns false if it has failed.</summary>
     private bool TryAwait(TimeSpan now)
     {
-        var progress = _fetch!.Poll(out var pieces); // the phase follows a fetch
+        var progress = _fetch!.Poll(out var pieces); // _fetch is set in this phase
         if (progress == FetchProgress.Done)
             Load(new(pieces));
         else
             _deadline = now + PollInterval;
 
-        // Only a message can close a bond, so an invalid buffered entry is reported with the leader's next response.
+        // A protocol violation can be reported only from Receive. If a buffered entry was invalid, restart, so that the leader's next
+        // response triggers the report.
         return progress != FetchProgress.Failed && !_isMalformed;
     }
 
     private void Load(Queue<ReadOnlyMemory<byte>> pieces)
     {
-        var offer = _offer!; // the phase follows an offer
+        var offer = _offer!; // _offer is set in this phase
         _store.Consume(pieces);
         _pieces.Clear();
 
-        // The leader may have compacted the divergence point, and its response is only an upper bound. Term histories are exact.
+        // Prefer the term histories, which give the exact divergence point. The leader's value (_shared) is only an upper bound, and is
+        // missing if the leader has compacted that part of its log.
         var shared = (_terms.Last == Host.Committed ? offer.Terms?.LastShared(_terms) : null) ?? offer.Terms?.LastUpTo(Host.Committed.Term) ?? _shared;
         _terms.ResetTo(offer.Terms ?? TermHistory.Since(offer.Cursor));
         Host.Install(Leader, offer.Cursor, offer.Lineage, offer.VoterSet, shared);
@@ -218,7 +223,9 @@ internal sealed class StateCatchUp : CatchUp
         Fetch(offer.Cursor.Index.Value + 1);
     }
 
-    /// <summary>Grows the window of requests, so that small pieces do not take one round trip each.</summary>
+    /// <summary>
+    /// Requests more pieces. Requests are pipelined in a growing window, so that small pieces do not cost one round trip each.
+    /// </summary>
     private void AskForPieces()
     {
         (_phase, _deadline) = (Phase.Receiving, Host.Now + ResponseTimeout);

@@ -6,7 +6,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>The messages of snapshot transfer, which extend those of log replay (docs/protocol/groups.md#snapshots).</summary>
+/// <summary>
+/// The messages for snapshot transfer. They are used in addition to the log replay messages (docs/protocol/groups.md#snapshots).
+/// </summary>
 internal abstract record StateMessage
 {
     private const int MaxSmall = 128 + MessageTail.MaxLength;
@@ -26,11 +28,14 @@ internal abstract record StateMessage
         Unavailable = 10,
     }
 
-    /// <summary>Whether a StateSync message, without the bond tag, belongs to snapshot transfer instead of log replay.</summary>
+    /// <summary>
+    /// Whether a StateSync message belongs to snapshot transfer instead of log replay. The leading connection-level tag must have been
+    /// removed.
+    /// </summary>
     public static bool IsSnapshotMessage(ReadOnlySpan<byte> message) =>
         message.Length > 1 && message[1] is >= (byte)Kind.Compare and <= (byte)Kind.Unavailable;
 
-    /// <summary>Returns null for a malformed message. A piece is a slice of the message.</summary>
+    /// <summary>Decodes a message, or returns null if it is malformed. The bytes of a <see cref="Piece"/> are a slice of the input.</summary>
     public static StateMessage? Read(ReadOnlyMemory<byte> message, int voters)
     {
         var reader = new PostcardReader(message.Span);
@@ -141,7 +146,7 @@ internal abstract record StateMessage
             : null;
     }
 
-    /// <summary>Asks the leader whether its log has an entry and all later ones.</summary>
+    /// <summary>Asks the leader whether its log contains the given entry, so that it can serve all later entries.</summary>
     internal sealed record Compare(LogCursor Cursor, UniqueId? Lineage) : StateMessage;
 
     /// <summary>The response to <see cref="Compare"/>.</summary>
@@ -154,14 +159,14 @@ internal abstract record StateMessage
     internal sealed record Offer(
         ulong Id, LogCursor Cursor, (LogIndex Index, ConfigEntry Entry)? VoterSet, UniqueId? Lineage) : StateMessage
     {
-        /// <summary>With Safety.Available, the terms of the snapshot's history.</summary>
+        /// <summary>In Available mode, the last entry of each term that the snapshot covers.</summary>
         public TermHistory? Terms { get; init; }
     }
 
-    /// <summary>Requests the next piece.</summary>
+    /// <summary>Requests the next chunk of the snapshot.</summary>
     internal sealed record Next(ulong Id) : StateMessage;
 
-    /// <summary>A piece of the snapshot, or its end.</summary>
+    /// <summary>One chunk of the snapshot, or the marker for its end.</summary>
     internal sealed record Piece(ulong Id, bool IsEnd, ReadOnlyMemory<byte> Bytes) : StateMessage;
 
     /// <summary>Refuses or aborts a transfer.</summary>

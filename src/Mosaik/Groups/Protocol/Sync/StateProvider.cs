@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>Serves the retained log tail and snapshots. A snapshot is taken on request, and is read at the pace of its receiver.</summary>
+/// <summary>
+/// Serves recent log entries and snapshots to members that are catching up. A snapshot is taken on request, and each chunk is read when the
+/// receiver asks for it.
+/// </summary>
 /// <remarks>Each member has at most one transfer, which expires when it is idle.</remarks>
 internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedTail tail, TermHistory terms) : SyncProvider
 {
@@ -77,7 +80,8 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     {
         var isServed = IsServed(sender, compare);
 
-        // The member cannot detect its rollback from the snapshot, which may have a higher index, so it is told the divergence point.
+        // Send the divergence point first. The member could not otherwise tell that it loses committed entries, because the snapshot may
+        // have a higher index.
         if (!isServed && LogDivergence.Before(host, compare.Cursor) is { } shared)
             Send(sender, new StateMessage.Compared(shared, IsSame: true));
         Send(sender, new StateMessage.Compared(compare.Cursor, isServed));

@@ -4,8 +4,8 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Sync;
 
 /// <summary>
-/// Snapshot transfer for state machines: a member that lags slightly fetches entries from the retained log tail, and any other fetches
-/// a snapshot (docs/protocol/groups.md#snapshots).
+/// Catch-up for state machines that support snapshots. A member that is slightly behind fetches the retained log entries, and a member that
+/// is further behind fetches a snapshot (docs/protocol/groups.md#snapshots).
 /// </summary>
 internal sealed class StateScheme(IStateStore store) : ISyncScheme
 {

@@ -2,7 +2,7 @@ using Mosaik.Groups.Protocol.Raft;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>Serves entries or snapshots to members that catch up. Every member has one, in every role.</summary>
+/// <summary>Serves entries or snapshots to members that are catching up. Every member has a provider, regardless of its Raft role.</summary>
 internal abstract class SyncProvider
 {
     /// <summary>The last entry that log compaction may remove.</summary>
@@ -11,7 +11,10 @@ internal abstract class SyncProvider
     /// <summary>When <see cref="Advance"/> is due.</summary>
     public abstract TimeSpan NextDeadline { get; }
 
-    /// <summary>The terms of the committed history, including its compacted part, or null if only the log has them.</summary>
+    /// <summary>
+    /// The last entry of each committed term, including compacted terms. Null if this provider does not track terms separately from the
+    /// log.
+    /// </summary>
     public virtual TermHistory? Terms => null;
 
     /// <summary>The entries that compaction retains, or null if the log is never compacted.</summary>
@@ -22,7 +25,9 @@ internal abstract class SyncProvider
     /// <summary>Handles an advance of the commit index.</summary>
     public virtual void Committed(LogCursor committed) => Tail?.Advance(committed.Index);
 
-    /// <summary>Runs before this node proposes a call, with its first command. Returns false to fail the call for lack of a leader.</summary>
+    /// <summary>
+    /// Called with a call's first command before this node proposes the call. Returning false fails the call with a "no leader" error.
+    /// </summary>
     public virtual bool TryPrepare(ReadOnlyMemory<byte> command) => true;
 
     public virtual void BondUp(BondView bond)

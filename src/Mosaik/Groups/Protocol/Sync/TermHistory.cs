@@ -3,11 +3,14 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Sync;
 
-/// <summary>The last index of each term. Two term histories give the exact divergence point of two logs, even after compaction.</summary>
-/// <remarks>With Rust members, two leaders can share a term, so the computed point may be too late.</remarks>
+/// <summary>
+/// Records the last index of each term in a log. Comparing two term histories gives the exact point at which the logs diverge, even after
+/// compaction.
+/// </summary>
+/// <remarks>In a group with Rust members, two leaders can share a term, so the logs may actually diverge before the computed point.</remarks>
 internal sealed class TermHistory
 {
-    /// <summary>The TLV whose value starts with a term history.</summary>
+    /// <summary>The type code of the type-length-value (TLV) message field that carries a term history.</summary>
     public const ulong TlvType = 0x15;
 
     /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
@@ -24,7 +27,7 @@ internal sealed class TermHistory
 
     public LogCursor Last => _ends[^1];
 
-    /// <summary>Creates a history that is unknown before an entry.</summary>
+    /// <summary>Creates a history that starts at <paramref name="first"/>, with no information about earlier terms.</summary>
     public static TermHistory Since(LogCursor first) => new([first]);
 
     /// <summary>Reads what <see cref="Write"/> wrote; null when it is malformed.</summary>
@@ -44,7 +47,9 @@ internal sealed class TermHistory
         return new TermHistory(ends);
     }
 
-    /// <summary>Returns the value of that TLV in a message's tail, or an empty span.</summary>
+    /// <summary>
+    /// Returns the value of the <see cref="TlvType"/> field among a message's trailing fields, or an empty span if it is absent.
+    /// </summary>
     public static ReadOnlySpan<byte> FindIn(PostcardReader tail)
     {
         while (!tail.IsAtEnd && tail.TryReadUInt64(out var type) && tail.TryReadBytes(out var value))
@@ -56,7 +61,7 @@ internal sealed class TermHistory
         return default;
     }
 
-    /// <summary>Extends the history to an entry of the same or the next term in the log.</summary>
+    /// <summary>Extends the history to <paramref name="last"/>, which must be in the last recorded term or in the log's next term.</summary>
     public void Advance(LogCursor last)
     {
         if (_ends[^1].Term == last.Term)
@@ -71,7 +76,8 @@ internal sealed class TermHistory
     }
 
     /// <summary>
-    /// Extends the history to an entry of a log. If the log lacks <see cref="Last"/>, the history restarts where the log does.
+    /// Extends the history to <paramref name="last"/>, reading the terms in between from the log. If <see cref="Last"/> is no longer in the
+    /// log, the history restarts at the beginning of the log.
     /// </summary>
     public void Advance(ILogStore log, LogCursor last)
     {
@@ -95,7 +101,7 @@ internal sealed class TermHistory
         _ends.AddRange(other._ends);
     }
 
-    /// <summary>Returns a copy that is extended to an entry.</summary>
+    /// <summary>Returns a copy of this history that is extended to <paramref name="last"/>.</summary>
     public TermHistory At(LogCursor last)
     {
         var copy = new TermHistory([.. _ends]);
@@ -103,14 +109,16 @@ internal sealed class TermHistory
         return copy;
     }
 
-    /// <summary>Infers another log's history from one of its entries. If both have that term, the earlier terms are equal.</summary>
+    /// <summary>
+    /// Infers another log's history from one of its entries. If this history contains the entry's term, both logs share all earlier terms.
+    /// </summary>
     public TermHistory Towards(LogCursor entry)
     {
         var at = _ends.FindLastIndex(e => e.Term == entry.Term);
         return at > 0 && _ends[at - 1].Index < entry.Index ? new([.. _ends[..at], entry]) : Since(entry);
     }
 
-    /// <summary>The last common entry of two histories of one bootstrap, or null if it is older than either history.</summary>
+    /// <summary>Returns the last entry that two logs from the same bootstrap have in common, or null if their histories share no term.</summary>
     public LogCursor? LastShared(TermHistory other)
     {
         for (var i = _ends.Count - 1; i >= 0; i--)
@@ -123,7 +131,9 @@ internal sealed class TermHistory
         return null;
     }
 
-    /// <summary>The last entry whose term is at most the given one, or null if it is older than this history.</summary>
+    /// <summary>
+    /// Returns the last entry whose term is at most <paramref name="term"/>, or null if the history does not reach back that far.
+    /// </summary>
     public LogCursor? LastUpTo(Term term) => _ends.FindLastIndex(e => e.Term <= term) is >= 0 and var at ? _ends[at] : null;
 
     public void Write(ref PostcardWriter writer)

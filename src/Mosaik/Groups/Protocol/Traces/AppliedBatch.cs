@@ -7,6 +7,6 @@ namespace Mosaik.Groups.Protocol.Traces;
 /// <param name="Range">The log indices of the commands.</param>
 /// <param name="From">When applying started, on the tracing clock.</param>
 /// <param name="To">When applying finished.</param>
-/// <param name="IsLeader">Whether the member led the group.</param>
+/// <param name="IsLeader">Whether the member was the leader at the time.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct AppliedBatch(Term Term, LogRange Range, DateTimeOffset From, DateTimeOffset To, bool IsLeader);

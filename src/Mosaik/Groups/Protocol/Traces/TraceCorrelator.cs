@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Protocol.Traces;
 /// <remarks>
 /// <para>Batches and records are kept for <see cref="Retention"/>. Each overlap of a batch and a record yields a child span of the call. A
 /// batch that expires or is evicted without a match yields a root span, so no batch is omitted or reported twice.</para> <para>Only the
-/// group's loop uses this class. The owner emits the <see cref="Spans"/> and clears the list.</para>
+/// group's event loop uses this class. The owner emits the <see cref="Spans"/> and clears the list.</para>
 /// </remarks>
 internal sealed class TraceCorrelator
 {
@@ -63,7 +63,7 @@ internal sealed class TraceCorrelator
                 continue;
             _records.RemoveAt(i--);
             if (!isMatch)
-                Dropped++; // the record belongs to another history
+                Dropped++; // a different entry was committed at the record's position
         }
 
         _batches.Add(new RetainedBatch(batch, now + Retention) { IsMatched = isMatched });

@@ -4,9 +4,12 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
-/// <summary>Available: tracks the match index of every bonded member that has not abstained, including the leader itself.</summary>
+/// <summary>
+/// Tracks the match index of the leader and every connected member in Available mode. Members that abstain (opt out of the quorum) are
+/// excluded.
+/// </summary>
 /// <param name="self">The leader.</param>
-/// <param name="elected">The last entry of the leader's log at its election.</param>
+/// <param name="elected">The leader's last log position at the time of its election.</param>
 internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) : ProgressTracker
 {
     private readonly List<(PeerId Peer, ulong Index)> _members = [];

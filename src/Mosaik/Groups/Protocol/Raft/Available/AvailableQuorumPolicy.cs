@@ -6,7 +6,8 @@ using Mosaik.Quic;
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
-/// Available: the quorum is a majority of the connected members, so every side of a partition stays available (docs/protocol/groups.md#elections).
+/// In Available mode, the quorum is a majority of the connected members, so every side of a partition stays available
+/// (docs/protocol/groups.md#elections).
 /// </summary>
 internal sealed class AvailableQuorumPolicy(
     RaftSettings settings, BondTable bonds, IRaftMachine machine, RandomSource random, RestartBarrier restartBarrier)
@@ -22,7 +23,10 @@ internal sealed class AvailableQuorumPolicy(
     public override bool IsCounted => !Preference.IsObserver;
 
     /// <inheritdoc/>
-    /// <remarks>Each node uses its own random stripe of terms, so two candidates practically never share a term above 1.</remarks>
+    /// <remarks>
+    /// Each node fills the low bits of its terms with a fixed random value (its stripe), so two candidates almost never use the same term
+    /// above 1.
+    /// </remarks>
     public override Term NextTerm(Term current)
     {
         if (current.IsZero)

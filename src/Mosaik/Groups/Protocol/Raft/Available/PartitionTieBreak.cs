@@ -5,12 +5,13 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
-/// Available: when a partition heals and both sides have committed entries, the history of the larger side wins
-/// (docs/protocol/groups.md#when-a-partition-heals).
+/// Chooses the winner when a network partition heals in Available mode. If both sides have committed entries, the log of the side with more
+/// members wins (docs/protocol/groups.md#when-a-partition-heals).
 /// </summary>
 /// <remarks>
-/// By terms alone, the side that had to elect a leader would win, which is the side of the flaky node. Both sides compare the same two
-/// descriptions, so they agree. No description is sent once all bonds are old, so no refusal is permanent.
+/// Comparing only terms would favor the side that had to elect a new leader, which is typically a single node with an unreliable
+/// connection. Instead, each side sends its size and recent terms, and both compute the same result. Nodes send this description only while
+/// they have a recently established bond (connection), so the tie-break cannot block a leader permanently.
 /// </remarks>
 internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, BootstrapHistory history, SyncProvider provider)
 {
@@ -19,7 +20,9 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
 
     private bool Applies => !settings.IsMajority && !history.IsMixed && !log.Committed.Index.IsZero;
 
-    /// <summary>The size of this node's side. It excludes new bonds, so it does not jump when the partition heals.</summary>
+    /// <summary>
+    /// The number of members on this node's side. New bonds are excluded, so that the other side is not counted when the partition heals.
+    /// </summary>
     private int Size
     {
         get
@@ -34,7 +37,10 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
     /// <summary>Describes this node's side for a heartbeat or a vote request; null if no bond is new, or the tie-break does not apply.</summary>
     public PartitionSide? Describe() => Applies && Size is var size && size <= bonds.Count ? new PartitionSide((ulong)size, TermHistory()) : null;
 
-    /// <summary>Compares another member's side, given its description and lineage, with this node's side.</summary>
+    /// <summary>
+    /// Compares another member's side with this node's side. <paramref name="lineage"/> identifies the bootstrap that started the other
+    /// member's log.
+    /// </summary>
     public PartitionSideOrder Compare(PartitionSide? other, UniqueId? lineage)
     {
         if (other is null || !Applies || other.Size == (ulong)Size || !HasDiverged(other.TermHistory, lineage))
@@ -42,17 +48,23 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
         return other.Size > (ulong)Size ? PartitionSideOrder.Larger : PartitionSideOrder.Smaller;
     }
 
-    /// <summary>Whether each side is known to have committed entries that the other lacks. Otherwise the longer history loses nothing.</summary>
+    /// <summary>
+    /// Whether each side is known to have committed entries that the other side lacks. If not, the longer log can win without data loss.
+    /// </summary>
     private bool HasDiverged(IReadOnlyList<LogCursor> others, UniqueId? lineage) =>
         history.IsOther(lineage) || (TermHistory() is var own && Lacks(own, others[0]) && Lacks(others, own[0]));
 
-    /// <summary>Whether a history is known to lack an entry. For terms older than those that it lists, only its length can tell.</summary>
+    /// <summary>
+    /// Whether a log is known to lack <paramref name="entry"/>. <paramref name="ends"/> lists the last entry of each recent term in that
+    /// log, newest first. For an entry of an older term, only the log's length is checked.
+    /// </summary>
     private static bool Lacks(IReadOnlyList<LogCursor> ends, LogCursor entry) => entry.Index > ends[0].Index
         || (entry.Term >= ends[^1].Term && !ends.Any(end => end.Term == entry.Term && end.Index >= entry.Index));
 
     private List<LogCursor> TermHistory()
     {
-        // A partition can outlast the retained log, so prefer the term history of the state sync.
+        // Prefer the term history kept for snapshot transfers, because the entries from the start of a long partition may already be
+        // compacted.
         if (provider.Terms is { } terms && terms.Last == log.Committed)
             return [.. terms.All.TakeLast(PartitionSide.MaxTerms).Reverse()];
         List<LogCursor> ends = [log.Committed];
@@ -66,7 +78,9 @@ internal sealed class PartitionTieBreak(RaftSettings settings, StepContext step,
 /// <summary>How another side of a partition compares with this node's side.</summary>
 internal enum PartitionSideOrder
 {
-    /// <summary>The sides are the same or equal in size, or their histories do not conflict. The logs decide.</summary>
+    /// <summary>
+    /// There is no tie-break, because the sides are equal in size or their logs do not conflict. The usual log comparison applies.
+    /// </summary>
     None,
 
     /// <summary>The other side is smaller, and loses.</summary>

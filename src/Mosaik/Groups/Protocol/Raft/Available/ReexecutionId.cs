@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
-/// Derives a deduplication id for re-executing a rolled-back command that had none. The id encodes the original log position, so it is the
-/// same on all members (docs/protocol/groups.md#repeatable-calls).
+/// Derives a deduplication id for a rolled-back command that is executed again but was submitted without an id. The id encodes the
+/// command's original log position, so all members derive the same id (docs/protocol/groups.md#repeatable-calls).
 /// </summary>
 internal static class ReexecutionId
 {
@@ -14,7 +14,9 @@ internal static class ReexecutionId
     /// <summary>Returns the id of a log entry.</summary>
     /// <param name="group">The group id.</param>
     /// <param name="entry">The entry's log position.</param>
-    /// <param name="lineage">The id of the log's bootstrap, which distinguishes entries of term 1.</param>
+    /// <param name="lineage">
+    /// The id of the bootstrap that started the log. It is needed for entries of term 1, because every bootstrap uses that term.
+    /// </param>
     public static UniqueId Of(GroupId group, LogCursor entry, UniqueId? lineage)
     {
         Span<byte> id = stackalloc byte[UniqueId.Length];

@@ -3,8 +3,9 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Available;
 
 /// <summary>
-/// Available: keeps a restarted member out of elections until enough of its last known peers are back. The higher term wins, so if the member with
-/// the oldest disk started first and accepted a write, it would roll back the others' entries (docs/protocol/groups.md#restarting-in-available).
+/// In Available mode, keeps a restarted member out of elections until enough of its last known peers have reconnected. Otherwise a member
+/// with outdated data could start first and accept a write in a higher term, which would roll back the other members' newer entries
+/// (docs/protocol/groups.md#restarting-in-available).
 /// </summary>
 internal sealed class RestartBarrier(RaftSettings settings, StepContext step, BondTable bonds)
 {
@@ -13,7 +14,9 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     private bool _isChanged;
     private bool _hasRaisedEvent;
 
-    /// <summary>The other members with a disk at the last commit, in ascending order. The list is replaced when it changes.</summary>
+    /// <summary>
+    /// The peers with a data directory that were connected at the last commit, in ascending order. The list is replaced when it changes.
+    /// </summary>
     public IReadOnlyList<PeerId> KnownPeers { get; private set; } = [];
 
     /// <summary>Whether this node still waits for a majority of its last known members. It neither campaigns nor votes meanwhile.</summary>
@@ -40,14 +43,14 @@ internal sealed class RestartBarrier(RaftSettings settings, StepContext step, Bo
     /// <summary>Lifts the barrier, because this node's log matches a leader's.</summary>
     public void OnVerified() => (_until, _hasFollowed) = (TimeSpan.Zero, true);
 
-    /// <summary>Lifts the barrier, because this node leads.</summary>
+    /// <summary>Lifts the barrier, because this node has become the leader.</summary>
     public void OnElected() => (_until, _isChanged) = (TimeSpan.Zero, true);
 
     public void OnBondsChanged() => _isChanged = true;
 
     /// <summary>
-    /// Updates the known peers. Only a commit does so: a node that outlives its peers without committing has nothing that they lack, and they may
-    /// have more.
+    /// Updates <see cref="KnownPeers"/> after a commit. A disconnect alone must not remove a peer: until this node commits without that
+    /// peer, the peer has all of this node's data and possibly more.
     /// </summary>
     public void OnCommitted()
     {

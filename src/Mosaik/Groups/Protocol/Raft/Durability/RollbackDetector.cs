@@ -5,8 +5,9 @@ using Mosaik.Postcard;
 namespace Mosaik.Groups.Protocol.Raft.Durability;
 
 /// <summary>
-/// Majority: detects a data directory that was restored from a stale copy. Such a member keeps its identity but has lost votes and
-/// acknowledgements, and cannot detect that alone. Voters with disks therefore exchange watermarks, and remind each other of them on every new bond
+/// Detects, in Majority mode, that a data directory was restored from an outdated copy. The restored member keeps its identity but has lost
+/// votes and acknowledged entries, and cannot notice this by itself. Each voter with a disk therefore reports a watermark (its durable term
+/// and commit index) to its peers. On every new connection, a peer sends the last watermark back as a reminder
 /// (docs/protocol/groups.md#stale-copies).
 /// </summary>
 internal sealed class RollbackDetector(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log)
@@ -45,7 +46,9 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
         _list = marks;
     }
 
-    /// <summary>Sends the watermarks first on a new bond, so that a stale member terminates before it responds to anything.</summary>
+    /// <summary>
+    /// Sends the watermarks as the first messages on a new connection, so that a stale member stops before it responds to any request.
+    /// </summary>
     public void OnBondUp(BondView bond, Term term)
     {
         if (!IsEnabled || !bond.IsDurable)
@@ -99,7 +102,8 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    // The term is durable before any frame is sent. Uncommitted entries are excluded, because they may still be replaced.
+    // The current term is safe to report, because it is persisted before any frame is sent. Uncommitted entries are excluded, because they
+    // may still be replaced.
     private DurableWatermark Own(Term term) => new(settings.Member, term, log.Stored < log.Committed.Index ? log.Stored : log.Committed.Index);
 
     private void Record(DurableWatermark mark)

@@ -1,8 +1,9 @@
 namespace Mosaik.Groups.Protocol.Raft.Durability;
 
 /// <summary>
-/// What Raft asks its storage to persist at the end of a step: the hard state, and the changes of the log since the previous request. It
-/// corresponds to the storage part of <c>Ready</c> in etcd's Raft. The storage replies through <see cref="RaftCore.OnDurable"/>.
+/// The changes that Raft asks its storage to persist after processing a batch of inputs: the hard state, and the log changes since the
+/// previous request. It corresponds to the storage part of <c>Ready</c> in etcd's Raft. The storage replies through
+/// <see cref="RaftCore.OnDurable"/>.
 /// </summary>
 /// <remarks>The core reuses one instance, so a request is valid only until the core's next input.</remarks>
 internal sealed class WriteRequest
@@ -16,12 +17,16 @@ internal sealed class WriteRequest
     /// <summary>Whether a snapshot from another member has replaced the whole log. The entries then follow that snapshot.</summary>
     public bool ReplacesLog { get; private set; }
 
-    /// <summary>The first entry that was removed from the log of the previous request, or null. It applies before <see cref="Entries"/>.</summary>
+    /// <summary>
+    /// The index from which the storage must delete previously written entries before it appends <see cref="Entries"/>, or null.
+    /// </summary>
     public LogIndex? TruncateFrom { get; private set; }
 
     public IReadOnlyList<LogEntry> Entries => _entries;
 
-    /// <summary>The index of the first of <see cref="Entries"/>, or the index after the end of the log if there are none.</summary>
+    /// <summary>
+    /// The log index of the first element of <see cref="Entries"/>. If there are no entries, the index after the end of the log.
+    /// </summary>
     public LogIndex FirstIndex { get; private set; }
 
     /// <summary>The position that a snapshot of the state machine would have if it were taken now.</summary>
@@ -33,7 +38,9 @@ internal sealed class WriteRequest
         _entries.Add(entry);
     }
 
-    /// <summary>Records that the log was shortened from one last index to another.</summary>
+    /// <summary>
+    /// Records that the log was truncated, so that it ends at <paramref name="newLast"/> instead of <paramref name="oldLast"/>.
+    /// </summary>
     public void Truncate(LogIndex oldLast, LogIndex newLast)
     {
         BeginNext();
@@ -53,10 +60,13 @@ internal sealed class WriteRequest
         TruncateFrom = LogIndex.One;
     }
 
-    /// <summary>Limits an index that the storage reports to the entries that are still those of the previous request.</summary>
+    /// <summary>
+    /// Caps the durable index reported by the storage if the log has been truncated since the last request. The storage does not know about
+    /// that truncation yet, so its index may cover entries that have been replaced.
+    /// </summary>
     public LogIndex LimitToUnchanged(LogIndex durable) => !_isIssued && TruncateFrom is { } from && from <= durable ? from.Previous : durable;
 
-    /// <summary>Completes the request. Later changes go into the next one.</summary>
+    /// <summary>Finalizes the request for the storage. The next change starts a new request.</summary>
     public WriteRequest Issue(in HardState hardState, LogIndex last, SnapshotPoint applied)
     {
         BeginNext();

@@ -5,7 +5,10 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>The leader's state and logic for one term. It is discarded when the node steps down (docs/protocol/groups.md#leading).</summary>
+/// <summary>
+/// The Raft leader's state and logic for one term (docs/protocol/groups.md#leading). A bond is the connection to another member, and a step
+/// is one iteration of the group's event loop.
+/// </summary>
 internal sealed class Leadership
 {
     private readonly RaftSettings _settings;
@@ -22,8 +25,8 @@ internal sealed class Leadership
     private GroupMember? _successor;
     private TimeSpan? _displacedAt;
 
-    // Whether calls are held until the log is fully committed. A voter set that is reduced to a minority must not inherit an uncommitted
-    // write, because its smaller quorum would commit it.
+    // Whether new calls are delayed until the whole log is committed. This is required before the voter set shrinks below a majority of its
+    // target size, because the smaller quorum must not commit any application write.
     private bool _isDraining;
 
     /// <summary>Creates the state of a newly elected leader. <see cref="Begin"/> announces it to the other members.</summary>
@@ -51,7 +54,10 @@ internal sealed class Leadership
     /// <summary>Whether a quorum has responded within the election timeout (check-quorum).</summary>
     public bool HasQuorum => _step.Now < _progress.Deadline;
 
-    /// <summary>When <see cref="TryAdvance"/> is next due, not counting the end of quiescence.</summary>
+    /// <summary>
+    /// When <see cref="TryAdvance"/> must be called next. While the group is quiescent, <see cref="Quiescence"/> has its own deadline
+    /// instead.
+    /// </summary>
     public TimeSpan NextDeadline
     {
         get
@@ -63,7 +69,8 @@ internal sealed class Leadership
         }
     }
 
-    // Membership changes go one at a time, and only after a commit in this term, so that no change of an earlier term can still win.
+    // A membership change may start only when the previous change and an entry of the current term are both committed. The second condition
+    // ensures that no uncommitted change from an earlier leader can still take effect.
     private bool IsConfigCommitted => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
 
     /// <summary>Sends the first messages of the term.</summary>
@@ -84,7 +91,7 @@ internal sealed class Leadership
         object? token, BondView? from, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode) =>
         _calls.Add(token, from, requestId, _log.Stamp(commands), mode);
 
-    /// <summary>Answers a strong query immediately in Available, and after a ReadIndex round in Majority.</summary>
+    /// <summary>Answers a strong query immediately in Available mode, and after a ReadIndex round in Majority mode.</summary>
     public void Submit(Read read)
     {
         if (_progress.ConfirmsReads)
@@ -112,7 +119,10 @@ internal sealed class Leadership
         _progress.OnResponse(bond, response.Vote, index, Math.Min(response.Tail.Round ?? 0, _replicator.Round));
     }
 
-    /// <summary>Extends the deadlines of reads, because their round is queued after a large message that is making progress.</summary>
+    /// <summary>
+    /// Records that a large message is still being transferred. Extends the read deadlines, because the ReadIndex messages are queued
+    /// behind it.
+    /// </summary>
     public void OnTransferProgress(BondView bond, TimeSpan until)
     {
         _progress.OnActivity(bond);
@@ -122,14 +132,14 @@ internal sealed class Leadership
     /// <summary>Sends a heartbeat on a new bond.</summary>
     public void OnBondUp(BondView bond) => _replicator.SendHeartbeatTo(bond);
 
-    /// <summary>Updates the progress and drops the forwarded reads of a closed bond.</summary>
+    /// <summary>Handles a closed bond: updates the progress tracker, and drops the reads that the peer had forwarded.</summary>
     public void OnBondDown(BondView bond)
     {
         _progress.OnBondDown(bond);
         _reads.DropForwardedBy(bond);
     }
 
-    /// <summary>Resends the entries after a cursor to one member.</summary>
+    /// <summary>Resends the entries that follow <paramref name="cursor"/> to a single member.</summary>
     public void Resend(BondView to, LogCursor cursor) => _replicator.Resend(to, cursor);
 
     /// <summary>Runs the timers that are due. Returns false if the leader must step down because no quorum responds.</summary>
@@ -149,7 +159,10 @@ internal sealed class Leadership
         return true;
     }
 
-    /// <summary>Ends a step. Returns false if the leader must step down because it is not in the voter set.</summary>
+    /// <summary>
+    /// Appends queued calls, advances the commit index and answers reads at the end of a step. Returns false if the leader must step down
+    /// because it is no longer a voter.
+    /// </summary>
     public bool TryFlush(bool moreFollows)
     {
         AdvanceCommit();
@@ -178,7 +191,9 @@ internal sealed class Leadership
         return _isTransferring;
     }
 
-    /// <summary>Cancels the transfer and resumes appending. A successor that campaigns late is an ordinary candidate.</summary>
+    /// <summary>
+    /// Cancels the transfer and resumes appending. If the successor still starts an election, it is treated like any other candidate.
+    /// </summary>
     public void CancelTransfer() => (_isTransferring, _successor) = (false, null);
 
     /// <summary>Fails the queued calls and queries when leadership ends, or redirects them to the successor after a transfer.</summary>
@@ -200,14 +215,16 @@ internal sealed class Leadership
         var quorum = _progress.QuorumIndex(_log.Stored.Value);
         if (quorum <= _log.Committed.Index.Value || _log.Store.TermAt(new LogIndex(quorum)) != _term)
         {
-            // Entries of earlier terms need not wait for a new command if every counted member has them.
+            // In Available mode, entries from earlier terms can also be committed once every member that counts toward the quorum has them.
             quorum = _progress.CommonIndex;
         }
 
         _log.CommitUpTo(quorum, _progress);
     }
 
-    /// <summary>Majority: appends the next membership change if one is due. Returns false if this node is not in the voter set.</summary>
+    /// <summary>
+    /// In Majority mode, appends the next membership change if one is due. Returns false if this node is not in the voter set.
+    /// </summary>
     private bool TryChangeConfig()
     {
         var committed = _log.Committed.Index.Value;
@@ -218,7 +235,7 @@ internal sealed class Leadership
             return true;
         if (!_progress.HasLeader)
         {
-            // A leaving leader names its successor first, so that the others need no election timeout.
+            // A departing leader stays until it has named a successor, so that the followers do not have to wait for an election timeout.
             if (_departure.Phase != DeparturePhase.None || TryYieldToDurableVoter())
                 return true;
             _replicator.Heartbeat();
@@ -236,11 +253,12 @@ internal sealed class Leadership
         return true;
     }
 
-    // A leader that has lost its vote to a member with a disk also names a successor. No driver limits that wait, so it is limited here.
+    // A leader without a disk that was replaced by a voter with a disk also transfers leadership. No shutdown timeout applies in this case,
+    // so the transfer is limited to one election timeout here.
     private bool TryYieldToDurableVoter() => !_settings.IsDurable && _departure.Selection.UsesDisks
         && _step.Now < (_displacedAt ??= _step.Now) + _settings.ElectionTimeout && BeginTransfer();
 
-    // The successor is not released: it leads next, and then decides for itself.
+    // Tells departing members that they may stop. The successor is excluded, because as the next leader it decides when it can leave.
     private void ReleaseLeavingMembers()
     {
         if (!_departure.IsAnyAnnounced)
@@ -261,13 +279,13 @@ internal sealed class Leadership
         _replicator.Send(previous, [entry]);
     }
 
-    // Naming a successor spares the followers an election timeout (docs/protocol/groups.md#leadership-transfer).
+    // The named successor campaigns immediately instead of waiting for an election timeout (docs/protocol/groups.md#leadership-transfer).
     private void NameSuccessor()
     {
         if (!_isTransferring || _successor is not null || _log.Committed.Index != _log.Last.Index)
             return;
 
-        // A member that is leaving too is chosen only if no other could take over.
+        // Prefer a member that is staying. Choose a departing member only if no staying member is eligible.
         var phase = DeparturePhase.Announced;
         foreach (var bond in _bonds)
         {
@@ -282,8 +300,8 @@ internal sealed class Leadership
             if (!bond.IsExtended || _progress.MatchIndexOf(bond) is not { } acknowledged || acknowledged < _log.Last.Index.Value)
                 continue;
 
-            // The successor is named only once. If it declines, the others hold an ordinary election. All members get the heartbeat, because their
-            // calls succeed only if they learn of the last commit before the leader steps down.
+            // The successor is named only once. If it declines, an ordinary election follows. The heartbeat is broadcast, because all
+            // followers need the final commit index to complete their pending calls before the leader steps down.
             _successor = bond.Member;
             _replicator.Heartbeat(bond.Peer);
             return;

@@ -1,11 +1,14 @@
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>Why a feature level cannot be activated now (docs/protocol/groups.md#feature-levels).</summary>
-/// <param name="Reason">The reason, as a clause.</param>
-/// <param name="NeedsUpgrade">Whether only a deployment can remove the obstacle, so that callers do not wait.</param>
+/// <summary>
+/// Explains why a group cannot yet activate a feature level, which is a version of its state machine's behavior
+/// (docs/protocol/groups.md#feature-levels).
+/// </summary>
+/// <param name="Reason">The reason, as a sentence fragment for error messages.</param>
+/// <param name="NeedsUpgrade">Whether a member must be upgraded first. If so, callers fail immediately instead of waiting.</param>
 internal sealed record LevelObstacle(string Reason, bool NeedsUpgrade)
 {
-    /// <summary>Returns null if all voters and all bonded members are known to support the level.</summary>
+    /// <summary>Returns the first obstacle, or null if all voters and all connected members are known to support the level.</summary>
     public static LevelObstacle? Find(int level, RaftSettings settings, BondTable bonds, ConfigLog configs)
     {
         foreach (var bond in bonds)
@@ -14,11 +17,12 @@ internal sealed record LevelObstacle(string Reason, bool NeedsUpgrade)
                 return new($"{bond.Peer:N} does not support feature level {level}", NeedsUpgrade: true);
         }
 
-        // The next step of a membership change is derived from the last configuration entry, so no other entry may interrupt it.
+        // Do not interrupt a multi-step membership change. Its next step is derived from the last configuration entry, and activation
+        // appends a new one.
         if (configs.Current is not { } voterSet || voterSet.Count != settings.TargetSizeOf(voterSet))
             return new("the voter set is incomplete or changing", NeedsUpgrade: false);
 
-        // An absent voter may be restarting with an older release, whatever it has announced before.
+        // A disconnected voter may come back with an older release, so the level that it announced earlier cannot be trusted.
         foreach (var voter in voterSet.Members)
         {
             if (voter != settings.Member && !bonds.Contains(voter))

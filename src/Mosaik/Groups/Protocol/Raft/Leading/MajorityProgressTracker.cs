@@ -4,8 +4,8 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Majority: computes quorums over the current voter set from the responses of this term. Members outside the set are tracked too, so that they
-/// count as soon as they are added.
+/// Computes the leader's quorums in Majority mode, from the responses received in the current term. Members outside the voter set are
+/// tracked too, so that their progress counts as soon as they become voters.
 /// </summary>
 internal sealed class MajorityProgressTracker : ProgressTracker
 {
@@ -49,7 +49,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     public override ulong ConfirmedRound => ReachedByQuorum(ulong.MaxValue, static (self, member) => self._progress.RoundOf(member));
 
     /// <inheritdoc/>
-    /// <remarks>This is one election timeout after the leader last had a quorum. Initially, the votes count as responses.</remarks>
+    /// <remarks>The deadline is one election timeout after the last contact with a quorum. The election counts as the first contact.</remarks>
     public override TimeSpan Deadline
     {
         get
@@ -85,7 +85,8 @@ internal sealed class MajorityProgressTracker : ProgressTracker
         _replacement.OnHeartbeat(committed);
         _quorum.ReportSurplus();
 
-        // The voter set briefly becomes a minority while a cluster shuts down, which does not need a warning.
+        // Warn only if the voter set stays below a majority of its target size. That state is normal for a short time while a cluster shuts
+        // down.
         _minoritySince = _configs.IsMinority ? _minoritySince ?? _step.Now : null;
         if (_step.Now - _minoritySince >= _settings.FallbackElectionTimeout)
             _quorum.ReportMissingQuorum();
@@ -114,7 +115,10 @@ internal sealed class MajorityProgressTracker : ProgressTracker
         return bootstrapValue.CompareTo(reached) < 0 ? bootstrapValue : reached;
     }
 
-    /// <summary>The highest value that a bootstrap quorum of voters has reached, inside or outside the voter set.</summary>
+    /// <summary>
+    /// The highest value that the larger quorum required during bootstrap has reached. All members with the voter role count, even outside
+    /// the voter set.
+    /// </summary>
     private T ReachedByBootstrapQuorum<T>(T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
         where T : unmanaged, IComparable<T>
     {
@@ -125,14 +129,14 @@ internal sealed class MajorityProgressTracker : ProgressTracker
                 values.Add(valueOf(this, bond.Member));
         }
 
-        // A missing voter has the value of a member that never responded.
+        // If too few voters are connected, pad the list with the value of a member that has never responded.
         while (values.Count < _quorum.Rule.BootstrapQuorumSize)
             values.Add(valueOf(this, default));
         values.Sort();
         return values[^_quorum.Rule.BootstrapQuorumSize];
     }
 
-    /// <summary>The highest value that the given number of voters has reached.</summary>
+    /// <summary>The highest value that at least <paramref name="members"/> voters have reached.</summary>
     private T Reached<T>(VoterSet voterSet, int members, T own, Func<MajorityProgressTracker, GroupMember, T> valueOf)
         where T : unmanaged, IComparable<T>
     {

@@ -4,8 +4,8 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// The leader's view of its followers: which members count toward the quorum, and their match indices. Its quorum rules are those of the
-/// <see cref="Voting.QuorumPolicy"/> that created it.
+/// The leader's view of its followers: which members count toward the quorum, and their match indices. Each
+/// <see cref="Voting.QuorumPolicy"/> creates a tracker that implements its quorum rules.
 /// </summary>
 internal abstract class ProgressTracker
 {
@@ -15,28 +15,31 @@ internal abstract class ProgressTracker
     /// <summary>Whether the leader itself still counts toward the quorum.</summary>
     public virtual bool HasLeader => true;
 
-    /// <summary>The number of members whose progress is tracked in Majority, including those outside the voter set.</summary>
+    /// <summary>The number of members whose progress is tracked in Majority mode, including those outside the voter set.</summary>
     public virtual int TrackedCount => 0;
 
     /// <summary>The entry that the leader appends first in its term, or null if it needs none.</summary>
     public virtual ReadOnlyMemory<byte>? FirstEntry => null;
 
-    /// <summary>The highest index that all counted members have, which commits entries of earlier terms; 0 if that rule does not apply.</summary>
+    /// <summary>
+    /// The highest index that every member counting toward the quorum has. Entries from earlier terms can be committed up to this index. It
+    /// is 0 in safety modes without this rule.
+    /// </summary>
     public virtual ulong CommonIndex => 0;
 
     /// <summary>Whether a quorum must confirm the leadership before a strong query is answered (ReadIndex).</summary>
     public virtual bool ConfirmsReads => false;
 
     /// <summary>
-    /// Whether commands may be appended. They wait until the bootstrap is committed, so that any member with a command knows that the voter set
-    /// alone decides elections.
+    /// Whether commands may be appended. False until the bootstrap entry is committed. A member that holds a command can therefore conclude
+    /// that bootstrapping is over and that the normal election rules apply.
     /// </summary>
     public virtual bool AcceptsCommands => true;
 
-    /// <summary>Whether no voter is missing, so that no membership change can become due by time alone.</summary>
+    /// <summary>Whether all voters are present. If so, no timeout can trigger a membership change.</summary>
     public virtual bool IsComplete => true;
 
-    /// <summary>The highest round that a quorum has responded to.</summary>
+    /// <summary>The highest ReadIndex round that a quorum has responded to.</summary>
     public virtual ulong ConfirmedRound => 0;
 
     /// <summary>When the leader steps down unless a quorum responds (check-quorum).</summary>
@@ -49,25 +52,27 @@ internal abstract class ProgressTracker
     public abstract ulong? MatchIndexOf(BondView bond);
 
     /// <summary>Records an AppendEntries response.</summary>
-    /// <param name="bond">The bond of the responding member.</param>
+    /// <param name="bond">The connection to the responding member.</param>
     /// <param name="vote">Granted if the member has the entries and counts toward the quorum.</param>
     /// <param name="index">The index that the member reports.</param>
-    /// <param name="round">The highest round that the member has seen.</param>
+    /// <param name="round">The highest ReadIndex round that the member has received.</param>
     public abstract void OnResponse(BondView bond, Vote vote, ulong index, ulong round);
 
     /// <summary>Records a vote that arrived after the election was won.</summary>
     public virtual void OnLateVote(BondView bond, Vote vote)
     {
-        // In a voter set, only acknowledged entries count.
+        // Ignored by default: in Majority mode, a vote does not acknowledge any entries.
     }
 
-    /// <summary>Records that a member is alive, although its responses are queued after other data.</summary>
+    /// <summary>Records that a member is alive, although its responses are delayed behind other data.</summary>
     public virtual void OnActivity(BondView bond)
     {
         // Without check-quorum, liveness is not tracked.
     }
 
-    /// <summary>Records a shared heartbeat (pulse) which shows that a member heard the leader at the given time.</summary>
+    /// <summary>
+    /// Records a connection-level heartbeat (pulse), which shows that the member was in contact with the leader at the given time.
+    /// </summary>
     public virtual void OnPulse(BondView bond, TimeSpan at)
     {
         // Without check-quorum, liveness is not tracked.
@@ -90,7 +95,7 @@ internal abstract class ProgressTracker
     /// <inheritdoc cref="VoteHandover.MayRelease"/>
     public virtual bool MayRelease(GroupMember member, bool isConfigCommitted) => true;
 
-    /// <summary>The next membership change that is due at a commit index, or null.</summary>
+    /// <summary>Returns the next membership change to propose, given the current commit index, or null if none is needed.</summary>
     public virtual ConfigEntry? NextChange(ulong committed) => null;
 
     /// <summary>Records that a voter's removal is committed. Returns the reason if this leader proposed it.</summary>

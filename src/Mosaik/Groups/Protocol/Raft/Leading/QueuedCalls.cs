@@ -3,7 +3,10 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>The calls that a leader has accepted in this step, and appends as a batch at its end (docs/protocol/groups.md#calls).</summary>
+/// <summary>
+/// Collects the calls that a leader accepts during one event loop iteration, and appends them together at the end of the iteration
+/// (docs/protocol/groups.md#calls).
+/// </summary>
 internal sealed class QueuedCalls(RaftSettings settings, StepContext step, PendingCalls pending)
 {
     private readonly List<QueuedCall> _calls = [];
@@ -13,8 +16,8 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
     public int Count => _calls.Count;
 
     /// <summary>Queues a call.</summary>
-    /// <param name="token">Identifies a local call; null for any other.</param>
-    /// <param name="from">The bond on which the call was forwarded, if any.</param>
+    /// <param name="token">Identifies a call from the local application; null for forwarded and internal calls.</param>
+    /// <param name="from">The connection on which the call was forwarded, if any.</param>
     /// <param name="requestId">The id for the acknowledgement; null if none is wanted.</param>
     /// <param name="commands">The commands, which stay together in the log.</param>
     /// <param name="mode">What the caller waits for.</param>
@@ -66,7 +69,10 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         _commands.Clear();
     }
 
-    /// <summary>Rejects the calls of applications; forwarded ones time out. Snapshot requests stay, because new voters need them to catch up.</summary>
+    /// <summary>
+    /// Drops all application calls. Local calls fail, and forwarded calls time out on their sender. Internal snapshot requests are kept,
+    /// because new voters need them to catch up.
+    /// </summary>
     public void RejectWrites()
     {
         var end = _commands.Count;
@@ -93,7 +99,10 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
         }
     }
 
-    /// <summary>Redirects the local calls after a leadership transfer. Remote callers infer from the log that theirs were not appended.</summary>
+    /// <summary>
+    /// Redirects the local calls to the new leader after a leadership transfer. Forwarded calls get no response, because their senders can
+    /// tell from the log that the calls were not appended.
+    /// </summary>
     public void Redirect()
     {
         foreach (var call in _calls)

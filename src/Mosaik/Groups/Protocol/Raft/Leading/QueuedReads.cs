@@ -3,15 +3,16 @@ using System.Runtime.InteropServices;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Majority: the ReadIndex queue. A strong query is answered once a quorum has responded to a round that started after the query arrived, and
-/// everything committed by then is applied (docs/protocol/groups.md#strong-queries).
+/// The leader's queue of linearizable reads (strong queries) in Majority mode, using Raft's ReadIndex. A read is answered once a quorum has
+/// responded to a heartbeat round that started after the read arrived, and all entries committed by then are applied
+/// (docs/protocol/groups.md#strong-queries).
 /// </summary>
 internal sealed class QueuedReads(StepContext step, RaftLog log)
 {
     private const int MaxReadsPerPeer = 4096;
     private const int MaxReads = 65_536;
 
-    // In arrival order, so the reads that have a round come first.
+    // Ordered by arrival, so reads with an assigned round precede unassigned reads.
     private readonly List<Read> _reads = [];
 
     public int Count => _reads.Count;
@@ -32,7 +33,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
             _reads.Add(read);
     }
 
-    /// <summary>Assigns a round that has not started yet to the reads without one. Returns whether there were any.</summary>
+    /// <summary>Assigns the upcoming round to all unassigned reads. Returns whether any read was assigned.</summary>
     public bool AssignRound(ulong round)
     {
         var isAny = false;
@@ -105,7 +106,7 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
 
 /// <summary>A strong query that the leader must answer.</summary>
 /// <param name="Token">Identifies a local query; null for a forwarded one.</param>
-/// <param name="From">The bond on which the query was forwarded, if any.</param>
+/// <param name="From">The connection on which the query was forwarded, if any.</param>
 /// <param name="RequestId">The id for the response to a forwarded query.</param>
 /// <param name="Query">The encoded query.</param>
 /// <param name="Deadline">When the query times out.</param>

@@ -3,14 +3,14 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Suspends an idle leader's heartbeats while all members have the whole log. The coalesced heartbeats (pulses) of the connections replace the
-/// heartbeats and their responses (docs/protocol/groups.md#idle-groups).
+/// Suspends an idle leader's Raft heartbeats while all members have the whole log. Liveness is then checked with pulses, which are
+/// connection-level heartbeats that all groups share (docs/protocol/groups.md#idle-groups).
 /// </summary>
 internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, ProgressTracker progress, Replicator replicator)
 {
     public bool IsActive { get; private set; }
 
-    /// <summary>When quiescence ends unless pulses arrive.</summary>
+    /// <summary>The time at which Raft heartbeats resume, unless further pulses arrive from all members.</summary>
     public TimeSpan Deadline
     {
         get
@@ -22,7 +22,10 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         }
     }
 
-    /// <summary>Records a response of the leader's term. Only a denial ends quiescence; any other response is merely late.</summary>
+    /// <summary>
+    /// Records a response in the current term. A rejection ends quiescence. Other responses do not, because they only answer earlier
+    /// messages.
+    /// </summary>
     public void OnResponse(BondView bond, in AppendEntriesResponse response)
     {
         if (response.Vote == Vote.Denied)
@@ -30,7 +33,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         (bond.ReportedIndex, bond.AnsweredAt) = (response.Vote == Vote.Denied ? null : response.LastIndex.Value, step.Now);
     }
 
-    /// <summary>Records that a member's node heard this node at the given time.</summary>
+    /// <summary>Records a pulse, which confirms that the member was receiving from this node at the given time.</summary>
     public void OnPulse(BondView bond, TimeSpan at)
     {
         if (!IsActive || at <= bond.AnsweredAt)
@@ -39,7 +42,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         progress.OnPulse(bond, at);
     }
 
-    /// <summary>Becomes quiescent if possible, and marks the heartbeat that is due as the last one.</summary>
+    /// <summary>Enters quiescence if possible, and sends a final heartbeat that announces it.</summary>
     public bool TryBegin()
     {
         if (!settings.MayQuiesce || log.Committed != log.Last || !progress.IsComplete)
@@ -54,7 +57,10 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         return IsActive = true;
     }
 
-    /// <summary>Ends quiescence and wakes all followers immediately, because the leader may step down in this same step.</summary>
+    /// <summary>
+    /// Ends quiescence. Sends a heartbeat immediately to wake the followers, because the leader may step down before the next heartbeat is
+    /// due.
+    /// </summary>
     public void End()
     {
         if (!IsActive)

@@ -6,7 +6,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>Sends the leader's AppendEntries messages: each entry once to all members, and heartbeats (docs/protocol/groups.md#leading).</summary>
+/// <summary>
+/// Sends the leader's AppendEntries messages, including heartbeats. New entries are broadcast once over the bonds, which are the reliable
+/// connections to the other members (docs/protocol/groups.md#leading).
+/// </summary>
 internal sealed class Replicator(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, PartitionTieBreak tieBreak, Term term)
 {
     private const int EntryOverhead = 20;
@@ -23,25 +26,25 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     /// <summary>Whether the commit index has advanced since the last broadcast.</summary>
     public bool HasUnannouncedCommit => log.Committed.Index.Value > _announcedCommit;
 
-    /// <summary>Whether a read or a voter handover waits for a round that has not started.</summary>
+    /// <summary>Whether a read or a voter replacement needs a new round of responses from the followers.</summary>
     public bool IsHeartbeatRequested => _isHeartbeatRequested;
 
-    /// <summary>Requests a heartbeat at the end of the step, unless entries are broadcast first.</summary>
+    /// <summary>Requests a heartbeat at the end of the current event loop iteration, unless entries are broadcast first.</summary>
     public void RequestHeartbeat() => _isHeartbeatRequested = true;
 
     /// <summary>Broadcasts a heartbeat with the commit index and, during a leadership transfer, the successor.</summary>
     public void Heartbeat(PeerId? successor = null) =>
         Broadcast(Message(NextRound(), log.Last, [], 0, successor), FrameKind.Heartbeat);
 
-    /// <summary>Broadcasts the last heartbeat before quiescence.</summary>
+    /// <summary>Broadcasts a heartbeat that tells the followers that heartbeats will pause while the group is idle.</summary>
     public void BeginQuiescence() => Broadcast(Message(NextRound(), log.Last, [], 0, beginsQuiescence: true), FrameKind.Heartbeat);
 
     public void SendHeartbeatTo(BondView bond) => step.Send(bond, Message(NextRound(), log.Last, [], 0), FrameKind.Heartbeat);
 
     /// <summary>
-    /// Resends an uncommitted last entry to legacy peers. They respond to entries but not to heartbeats, so this is the only way to learn that they
-    /// have an earlier leader's entries. It must be the first message of the term, because a peer that is already catching up would append the
-    /// entry twice.
+    /// Resends the last entry to Rust peers if it is uncommitted. Rust peers acknowledge entries but not heartbeats, so this is the only
+    /// way to learn whether they have the previous leader's entries. It must be the first message of the term, because a peer that is
+    /// already catching up would append the entry twice.
     /// </summary>
     public void ResendLastEntry()
     {
@@ -57,8 +60,9 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     }
 
     /// <summary>
-    /// Sends one member the entries after a cursor again. Committed entries go in pages, because a bond skips entries when its queue is
-    /// long: a heartbeat after the page shows the member that more is missing, and it asks for the next one.
+    /// Resends the entries that follow <paramref name="cursor"/> to a single member. Committed entries are sent one page at a time, so that
+    /// the bond's send queue does not overflow and drop them. A heartbeat follows the page. It shows the member that it is still behind, so
+    /// that the member requests the next page.
     /// </summary>
     public void Resend(BondView to, LogCursor cursor)
     {
@@ -68,7 +72,8 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         {
             if (page.Count > 0 && bytes + entry.Bytes.Length + (page.Count * EntryOverhead) > settings.ReplayResponseBytes)
             {
-                // A member asks for one page at a time, so a page need not be skipped unless it is one very large entry.
+                // A normal page is sent as FrameKind.Message, which the send queue never drops. That is safe because only one page is in
+                // flight. A page that consists of a single oversized entry remains droppable.
                 Send(cursor, CollectionsMarshal.AsSpan(page), to, bytes <= settings.ReplayResponseBytes ? FrameKind.Message : FrameKind.Entries);
                 SendHeartbeatTo(to);
                 return;
@@ -82,7 +87,10 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
             Send(cursor, [.. log.Store.GetRange(new LogRange(cursor.Index.Next, log.Last.Index))], to);
     }
 
-    /// <summary>Sends the entries after a cursor to all members or to one, in a single message unless they exceed the frame size.</summary>
+    /// <summary>
+    /// Broadcasts entries, or sends them only to <paramref name="onlyTo"/>. They are split into several messages only if they exceed the
+    /// frame size.
+    /// </summary>
     public void Send(LogCursor previous, ReadOnlySpan<LogEntry> entries, BondView? onlyTo = null, FrameKind kind = FrameKind.Entries)
     {
         while (!entries.IsEmpty)
@@ -108,7 +116,8 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         step.Broadcast(frame, kind);
         Deadline = step.Now + settings.HeartbeatInterval;
 
-        // The interval is part of the group id, so it cannot shrink with the election timeout of the followers.
+        // Followers with pre-vote may use a short election timeout, so send at least four heartbeats per timeout. HeartbeatInterval itself
+        // cannot be lowered for this purpose, because it is hashed into the group id.
         if (settings.ElectionTimeout / 4 < settings.HeartbeatInterval && bonds is { Count: > 0, AllSupportPreVote: true })
             Deadline = step.Now + (settings.ElectionTimeout / 4);
         _announcedCommit = log.Committed.Index.Value;

@@ -1,14 +1,15 @@
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Majority: the voter count on which the members' settings agree (docs/protocol/groups.md#changing-the-voter-count). One member with a
-/// wrong setting changes nothing, and the two rules exclude each other, so that the size does not oscillate during a rolling restart.
+/// Chooses the target voter count in Majority mode from the members' configured counts (docs/protocol/groups.md#changing-the-voter-count).
+/// Growing needs a majority and shrinking needs unanimity. A single misconfigured member therefore has no effect, and the count cannot
+/// oscillate during a rolling restart.
 /// </summary>
 internal sealed class SizeAgreement(RaftSettings settings, BondTable bonds)
 {
     /// <summary>
-    /// A larger count that more than half of the voters and standbys want, or a smaller count that all of them want. Otherwise, and while a
-    /// member of an earlier version is bonded, the current size.
+    /// Returns a larger count if more than half of the voters and standbys are configured with it, or a smaller count if all of them are.
+    /// Returns <paramref name="current"/> otherwise, and also while a member without resizing support is connected.
     /// </summary>
     public int Of(int current)
     {

@@ -3,8 +3,8 @@ using Mosaik.Groups.Protocol.Raft.Leaving;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Majority: the leader's side of a graceful departure. It decides which standby may replace a leaving voter, and when a leaving member is released
-/// (docs/protocol/groups.md#leaving).
+/// The leader's part of a graceful departure in Majority mode. It decides which standby (a member that can become a voter) replaces a
+/// leaving voter, and when the leaving member is released, that is, told that it may stop (docs/protocol/groups.md#leaving).
 /// </summary>
 internal sealed class VoteHandover(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, Departure departure, VoterProgress progress)
@@ -15,7 +15,10 @@ internal sealed class VoteHandover(
     /// <summary>Whether a leaving voter waits to be replaced.</summary>
     public bool IsRequested => _request is not null;
 
-    /// <summary>Records whether voters want to leave. Returns true for a new request, after which standbys must show that they are alive.</summary>
+    /// <summary>
+    /// Records whether any voter wants to leave. Returns true if the request is new, in which case the leader must check that the standbys
+    /// are alive.
+    /// </summary>
     public bool TryRecordRequest(ulong committed)
     {
         var isNew = _request is null;
@@ -23,7 +26,9 @@ internal sealed class VoteHandover(
         return isNew && _request is not null;
     }
 
-    /// <summary>Whether a standby has answered since the request, and has what was committed then.</summary>
+    /// <summary>
+    /// Whether a standby has responded since the request to leave, and has all entries that were committed at the time of the request.
+    /// </summary>
     public bool CanTakeOver(BondView bond, VoterSet voterSet) => _request is { } request && IsStandby(bond, voterSet)
         && progress.AnsweredAt(bond.Member) >= request.At && progress.IndexOf(bond.Member) >= request.Committed;
 
@@ -41,20 +46,23 @@ internal sealed class VoteHandover(
         if (voterSet.Members.Count(other => other != member && CanBeCountedOn(other)) >= configs.Quorum)
             return true;
 
-        // A silent voter either responds or loses its bond, and only then is it clear whether the voter set must be reduced.
+        // Wait for each unresponsive voter to respond or disconnect. Until then it is unknown whether the voter set must be reduced.
         var isUndecided = departure.Selection.NeedsRelease(member)
             && voterSet.Members.Any(other => departure.PhaseOf(other) == DeparturePhase.None && !CanBeCountedOn(other));
         return !departure.HoldsQuorum && !isUndecided && !departure.Selection.ExpectsStandbyFor(member);
     }
 
-    /// <summary>Whether the voter set may be reduced now. That can stop writes, so it waits for a standby or a quorum hold while there is time.</summary>
+    /// <summary>
+    /// Whether voters may now be removed without replacement. That can block writes, so it is postponed while a standby exists or
+    /// <c>QuorumHoldTime</c> applies, unless a leaving member's shutdown timeout is about to expire.
+    /// </summary>
     public bool MayReduce(VoterSet voterSet) => IsRequested ? departure.IsUrgent || !(departure.HoldsQuorum || HasStandby(voterSet)) : configs.IsReduced;
 
-    // An open bond does not prove liveness, because the bond of a crashed voter stays open for seconds.
+    // Require a recent response, because the connection to a crashed voter can stay open for several seconds.
     private bool CanBeCountedOn(GroupMember member) => departure.PhaseOf(member) < DeparturePhase.Final
         && (member == settings.Member || progress.AnsweredAt(member) >= _request?.At);
 
-    // A silent standby counts too: it may only be paused, and a release cannot be revoked.
+    // An unresponsive standby is still worth waiting for: it may only be paused, and releasing a voter cannot be undone.
     private bool HasStandby(VoterSet voterSet)
     {
         foreach (var bond in bonds)

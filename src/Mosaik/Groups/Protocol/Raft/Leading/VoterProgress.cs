@@ -1,6 +1,9 @@
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>Majority: the leader's progress table, with each member's match index, time of last contact and highest round.</summary>
+/// <summary>
+/// The leader's progress table in Majority mode. It holds each member's match index, time of last contact, and highest acknowledged
+/// heartbeat round.
+/// </summary>
 /// <param name="electedAt">When the leader was elected.</param>
 /// <remarks>
 /// The key is the peer id and incarnation. Members outside the voter set are included, so that they count as soon as they are added.
@@ -11,7 +14,7 @@ internal sealed class VoterProgress(TimeSpan electedAt)
 
     private readonly Dictionary<GroupMember, Entry> _entries = [];
 
-    /// <summary>When the leader was elected. Contact and absence are both measured from this time.</summary>
+    /// <summary>When the leader was elected. This time is the baseline for members that have not responded yet.</summary>
     public TimeSpan ElectedAt => electedAt;
 
     public int Count => _entries.Count;
@@ -27,7 +30,10 @@ internal sealed class VoterProgress(TimeSpan electedAt)
             entry.FirstRound ??= round;
     }
 
-    /// <summary>Extends the contact time because of a shared heartbeat (pulse). The member may have crashed before that time.</summary>
+    /// <summary>
+    /// Advances the contact time after a connection-level heartbeat (pulse). <paramref name="until"/> can be in the future, so it does not
+    /// prove that the member is alive at that time.
+    /// </summary>
     public void ExtendContact(GroupMember member, TimeSpan until)
     {
         if (Track(member) is { } entry)
@@ -49,10 +55,13 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     /// <summary>When the member's last message arrived. Unlike <see cref="HeardAt"/>, it ignores pulses.</summary>
     public TimeSpan? AnsweredAt(GroupMember member) => _entries.GetValueOrDefault(member)?.AnsweredAt;
 
-    /// <summary>Whether a member has answered a round that began after a standby had connected, which proves that both ran at the same time.</summary>
+    /// <summary>
+    /// Whether <paramref name="member"/> has acknowledged a round that started after <paramref name="standby"/> connected. This proves that
+    /// both were running at the same time.
+    /// </summary>
     public bool HasAnsweredSince(GroupMember member, GroupMember standby) => RoundOf(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
 
-    /// <summary>Drops a member that is neither in the voter set nor bonded.</summary>
+    /// <summary>Stops tracking a member that is disconnected and is not in the voter set.</summary>
     public void Remove(GroupMember member) => _entries.Remove(member);
 
     private Entry? Track(GroupMember member)

@@ -4,8 +4,9 @@ using Mosaik.Groups.Protocol.Raft.Voting;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Majority: chooses the next membership change. Voters that are lost, leaving or outranked by a standby are replaced one at a time through the log: the
-/// leader first adds a standby, and then removes a voter (docs/protocol/groups.md#replacing-voters).
+/// Chooses the leader's next membership change in Majority mode. A voter is replaced if it is lost or leaving, or if a standby (a member
+/// that can become a voter) is a better choice. Each replacement takes two log entries: the first adds the standby, and the second removes
+/// the voter (docs/protocol/groups.md#replacing-voters).
 /// </summary>
 internal sealed class VoterReplacement(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, LostVoters absences, VoterProgress progress, Departure departure,
@@ -17,7 +18,8 @@ internal sealed class VoterReplacement(
     // The removal that was proposed last.
     private (GroupMember Member, VoterRemoval Reason)? _removal;
 
-    // The commit index at the last two heartbeats. Before the second heartbeat, a standby must reach the current commit index.
+    // The commit indices at the last two heartbeats. A standby is caught up if it has reached the older index. Until two heartbeats have
+    // been sent, it must reach the current commit index.
     private ulong _commitAtTick = ulong.MaxValue;
     private ulong _commitAtPreviousTick = ulong.MaxValue;
 
@@ -54,12 +56,13 @@ internal sealed class VoterReplacement(
 
     private bool IsPresent(GroupMember member) => member == settings.Member || bonds.HasVoter(member);
 
-    // The entry changes only the target, so the current voter set commits it. The entries that follow change one member each.
+    // A resize entry changes only the target size and keeps the same voters. Later entries then add or remove one voter at a time.
     private ConfigEntry? ProposeResize(VoterSet voterSet, int size, ulong committed)
     {
         var wanted = _agreement.Of(size);
 
-        // A resize ends the rules of a reduced set, so the set's own quorum must be enough for the new size.
+        // A reduced voter set (one that lost voters without replacement) uses special quorum rules, which a resize entry turns off. Resize
+        // such a set only if its ordinary quorum is a majority of the new size.
         if (wanted == size || (configs.IsReduced && voterSet.Quorum <= wanted / 2) || !CanCommit(Resize(voterSet, wanted)))
             return null;
         var available = 0;
@@ -72,7 +75,8 @@ internal sealed class VoterReplacement(
 
     private ConfigEntry Resize(VoterSet voterSet, int size) => new(ConfigChangeKind.Resize, settings.Member, new VoterSet(voterSet.Members, size));
 
-    // Only an entry with a target size can describe a reduced set, so the target is recorded first.
+    // A voter can be removed without replacement only if the configuration has an explicit target size. If it has none, propose that size
+    // first.
     private ConfigEntry? ProposeReduction(VoterSet voterSet, int size)
     {
         if (_selection.NextToDrop(voterSet) is not { } dropped)
@@ -160,7 +164,8 @@ internal sealed class VoterReplacement(
         return chosen;
     }
 
-    // A standby may have been started for a voter that has crashed and still looks bonded. It may be the only one that can replace that voter.
+    // A crashed voter can still look connected, and the standby may be its only possible replacement. Before using the standby for anything
+    // else, check that the voters have responded since the standby connected.
     private bool HaveAllAnswered(IEnumerable<GroupMember> voters, BondView standby) =>
         voters.All(member => member == settings.Member || progress.HasAnsweredSince(member, standby.Member));
 
@@ -210,7 +215,8 @@ internal sealed class VoterReplacement(
         return voterSet.Contains(removed) ? new ConfigEntry(ConfigChangeKind.Remove, removed, voterSet.Without(removed)) : null;
     }
 
-    // A new voter with a disk first replaces a missing voter with a disk, because any standby can replace a voter without one.
+    // A new voter with a disk should preferably replace an absent or leaving voter with a disk. Voters without a disk can be replaced by
+    // any standby.
     private (GroupMember, VoterRemoval)? NextMissingDisk(GroupMember[] removable)
     {
         foreach (var member in removable)
@@ -225,7 +231,8 @@ internal sealed class VoterReplacement(
     private VoterRemoval ReasonToDrop(GroupMember member) => ReasonOf(member)
         ?? departure.PhaseOf(member) switch { null => VoterRemoval.Absent, DeparturePhase.None => VoterRemoval.Rebalanced, _ => VoterRemoval.Leaving };
 
-    // Members that may be gone at any moment come first. The leader comes last, so that the leadership changes only once.
+    // Remove voters whose departure is final first, because they may stop at any moment. Remove the leader last, so that leadership changes
+    // only once.
     private (GroupMember, VoterRemoval)? NextLeaving(GroupMember[] removable)
     {
         GroupMember[] leaving = [.. removable.Where(member => departure.PhaseOf(member) > DeparturePhase.None)];
@@ -234,14 +241,18 @@ internal sealed class VoterReplacement(
             : (leaving.MinBy(m => (departure.PhaseOf(m) != DeparturePhase.Final, _selection.HasDisk(m), m == settings.Member)), VoterRemoval.Leaving);
     }
 
-    /// <summary>Chooses the voter to remove if all are present after an addition. The addition is undone unless it improved the set.</summary>
+    /// <summary>
+    /// Chooses the voter to remove when one was added but none is missing. Removes the new voter again unless it ranks above the worst
+    /// voter.
+    /// </summary>
     private (GroupMember, VoterRemoval) Displaced(GroupMember worst, VoterSet voterSet)
     {
         var added = configs.Last?.Subject ?? default;
         return _selection.Displaces(added, worst, voterSet) ? (worst, VoterRemoval.Rebalanced) : (added, VoterRemoval.Surplus);
     }
 
-    // Superseded voters go first, then departed ones, then the one absent longest. Ties keep the ascending order of the members.
+    // The removal order is: restarted (superseded) voters, departed voters, then the voter that has been absent longest. Ties go to the
+    // smaller id.
     private bool IsBefore(GroupMember one, VoterRemoval oneReason, GroupMember other, VoterRemoval otherReason)
     {
         if (oneReason != otherReason)

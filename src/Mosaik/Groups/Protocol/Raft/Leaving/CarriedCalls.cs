@@ -1,16 +1,17 @@
 namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
 /// <summary>
-/// Keeps this node's pending calls alive across a leadership transfer. Any other change of term fails them with an unknown outcome
-/// (docs/protocol/groups.md#calls-during-a-handover).
+/// Carries this node's pending calls over a leadership transfer (handover), so that they do not fail. After any other term change, pending
+/// calls fail with an unknown outcome (docs/protocol/groups.md#calls-during-a-handover).
 /// </summary>
 /// <remarks>
-/// The heartbeat that names the successor follows, on the same bond, the acknowledgements of all calls up to the end of the leader's log. If the
-/// successor's log has no later entry of that term, no unacknowledged call is in the log.
+/// The old leader acknowledges every call that it has appended, and then sends a heartbeat that names its successor and its last log index.
+/// These messages arrive in order. If the successor's log has no entry of the old term after that index, the unacknowledged calls were
+/// never appended and can safely be resent.
 /// </remarks>
 internal sealed class CarriedCalls(RaftSettings settings, StepContext step, PendingCalls pending)
 {
-    // The last handover that was announced, and the one whose calls are still pending.
+    // _latest is the most recently announced handover. _carried is the handover that still has pending calls.
     private Handover? _latest;
     private Handover? _carried;
 
@@ -20,12 +21,12 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     /// <summary>Whether a handover was announced recently.</summary>
     public bool IsAnnounced => _latest is not null;
 
-    /// <summary>The term whose calls are carried; null if there are none.</summary>
+    /// <summary>The term in which the carried calls were submitted, or null if no calls are being carried.</summary>
     public Term? Term => _carried?.Term;
 
     /// <summary>Records that the leader of the current term is transferring leadership.</summary>
     /// <param name="term">The current term.</param>
-    /// <param name="leader">The bond with the leader; null if this node leads, or has no such bond.</param>
+    /// <param name="leader">The connection to the leader; null if this node is the leader or is not connected to it.</param>
     /// <param name="end">The last index of the leader's log, if the leader itself has reported it.</param>
     public void Announce(Term term, BondView? leader, LogIndex? end)
     {
@@ -35,17 +36,19 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
         Deadline = step.Now + settings.ForwardTimeout;
     }
 
-    /// <summary>Handles the heartbeat that names the successor when it arrives after the successor's RequestVote.</summary>
+    /// <summary>Handles the old leader's final heartbeat if it arrives after the successor's RequestVote.</summary>
     public void OnLateHeartbeat(Term term, BondView bond, LogIndex end)
     {
         if (_carried is { } carried && carried.Term == term && carried.Leader == bond)
             carried.End = end;
     }
 
-    /// <summary>The term of the acknowledgements on a bond, if carried calls wait for them there; otherwise null.</summary>
+    /// <summary>Returns the old leader's term if carried calls are waiting for acknowledgements on this connection; otherwise null.</summary>
     public Term? TermOfAnswersOn(BondView bond) => _carried?.Leader == bond ? _carried.Term : null;
 
-    /// <summary>Carries the pending calls when the leader changes. Returns false if no transfer was announced, so that they must fail.</summary>
+    /// <summary>
+    /// Keeps the pending calls when the leader changes. Returns false if no transfer was announced, in which case the calls must fail.
+    /// </summary>
     public bool TryCarry(Term term)
     {
         if (_carried is null && _latest?.Term != term)
@@ -55,14 +58,17 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
         return true;
     }
 
-    /// <summary>Records where the carried term ends in the successor's log. It must be called before the log is compacted.</summary>
+    /// <summary>Records the last index of the old term in the successor's log. Call this method before the log is compacted.</summary>
     public void RecordSurvivors(EntrySearch? survivors)
     {
         if (_carried is { } carried)
             carried.LastKept ??= survivors?.EndOf(carried.Term);
     }
 
-    /// <summary>Ends a step: redirects the calls that are known not to be in the log, and fails the rest at the deadline.</summary>
+    /// <summary>
+    /// Redirects the calls that are known not to be in the log, and fails the remaining calls at the deadline. Called after each event loop
+    /// iteration.
+    /// </summary>
     public void EndStep()
     {
         if (_carried is { Leader: { } bond } carried && carried.LastKept <= carried.End)
@@ -87,7 +93,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
         /// <summary>The index up to which the leader's acknowledgements have arrived.</summary>
         public LogIndex? End { get; set; }
 
-        /// <summary>The last index of the term that the successor has kept.</summary>
+        /// <summary>The last index of the old leader's term in the successor's log.</summary>
         public LogIndex? LastKept { get; set; }
     }
 }

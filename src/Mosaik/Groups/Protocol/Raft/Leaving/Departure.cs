@@ -5,8 +5,9 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
 /// <summary>Tracks graceful departures: which members are leaving, and when this node may stop (docs/protocol/groups.md#leaving).</summary>
 /// <remarks>
-/// The leader releases each leaving member, because only the leader knows whether a membership change is about to depend on that member. The rules
-/// here decide when there is no leader, when the leader is of an earlier version, and when it does not respond.
+/// Normally the leader releases a leaving member (tells it to stop), because only the leader knows whether a membership change still needs
+/// that member. This class also lets a node stop without a release if there is no leader, if the leader runs an earlier version, or if the
+/// leader does not respond.
 /// </remarks>
 internal sealed class Departure(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, KnownMembers known)
 {
@@ -14,7 +15,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     private TimeSpan? _due;
     private bool _isUrgent;
 
-    /// <summary>The rule that chooses voters, which depends on who is leaving.</summary>
+    /// <summary>The policy for choosing voters. It takes leaving members into account.</summary>
     public VoterSelection Selection => field ??= new VoterSelection(settings, bonds, configs, known, this);
 
     /// <summary>Whether the shutdown timeout of a leaving member is about to expire.</summary>
@@ -26,7 +27,7 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
     /// <summary>When the grace period expires, so that <see cref="Evaluate"/> must run even without an input.</summary>
     public TimeSpan Deadline => Phase == DeparturePhase.Announced && _due is { } due && due > step.Now ? due : TimeSpan.MaxValue;
 
-    /// <summary>Whether this node or a bonded member waits to be released.</summary>
+    /// <summary>Whether this node or a connected member is waiting to be released.</summary>
     public bool IsAnyAnnounced => Phase == DeparturePhase.Announced || HasBond(static (_, bond) => bond.Departure == DeparturePhase.Announced);
 
     /// <summary>The members that wait to be released, in the order of their announcements. This node comes last.</summary>
@@ -48,14 +49,17 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
         }
     }
 
-    /// <summary>Whether <see cref="RaftSettings.HoldsQuorum"/> applies, because a voter or standby is not leaving.</summary>
+    /// <summary>
+    /// Whether leaving voters should stay longer to preserve the quorum (<see cref="RaftSettings.HoldsQuorum"/>). This applies only while
+    /// at least one voter or standby is not leaving.
+    /// </summary>
     public bool HoldsQuorum => settings.HoldsQuorum && !configs.IsMinority
         && (Phase == DeparturePhase.None || HasBond(static (_, bond) => bond.IsStayingVoter));
 
-    // Long enough for a response, and for simultaneous announcements to arrive.
+    // Long enough for the leader to respond, and for announcements from members that are leaving at the same time to arrive.
     private TimeSpan GracePeriod => settings.HeartbeatInterval / 2;
 
-    /// <summary>The phase of this node or of a member that is bonded as a voter; null if the member is absent.</summary>
+    /// <summary>Returns the departure phase of this node or of a connected voter, or null if the member is not connected as a voter.</summary>
     public DeparturePhase? PhaseOf(GroupMember member) =>
         member == settings.Member ? Phase : bonds.Find(member) is { IsVoter: true } bond ? bond.Departure : null;
 
@@ -90,14 +94,17 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
         step.Send(bond, RaftFrames.Leaving(LeavingStep.Released));
     }
 
-    /// <summary>Sends this node's phase on a bond. On a new bond it precedes every response, so no leader mistakes this node for a standby.</summary>
+    /// <summary>
+    /// Sends this node's departure phase to a peer. On a new connection it is sent before any response, so that the leader does not try to
+    /// make this node a voter.
+    /// </summary>
     public void SendPhase(BondView bond)
     {
         if (Phase != DeparturePhase.None && bond.AnnouncesDeparture)
             step.Send(bond, RaftFrames.Leaving(Phase == DeparturePhase.Final ? LeavingStep.Final : LeavingStep.Announced, _isUrgent));
     }
 
-    /// <summary>Handles the message Leaving; false if it is malformed.</summary>
+    /// <summary>Handles a Leaving message. Returns false if it is malformed.</summary>
     public bool TryReceive(BondView bond, ReadOnlySpan<byte> message)
     {
         if (!bond.AnnouncesDeparture || message is not [_, <= (byte)LeavingStep.Released and var phase, ..])
@@ -112,9 +119,9 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
         return true;
     }
 
-    /// <summary>Decides at the end of a step whether this node stops without having been released.</summary>
-    /// <param name="leader">The leader: this node, or a bonded member; null if there is none.</param>
-    /// <param name="awaitsSuccessor">Whether the successor of a leader is being elected, which may need this node's vote.</param>
+    /// <summary>Decides whether this node may stop without a release from the leader. Called after each event loop iteration.</summary>
+    /// <param name="leader">The current leader, which may be this node; null if there is none.</param>
+    /// <param name="awaitsSuccessor">Whether a leadership transfer is in progress. The successor's election may need this node's vote.</param>
     public void Evaluate(GroupMember? leader, bool awaitsSuccessor)
     {
         if (Phase != DeparturePhase.Announced)
@@ -167,8 +174,8 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
 
     private bool IsStandby(BondView bond) => bond.IsStayingVoter && !HasVote(bond.Member) && Selection.MayReplace(bond, settings.Member);
 
-    // A leader of an earlier version replaces a voter only after it has departed. Leaving voters therefore depart one at a time, by id, each when
-    // the others and one standby are a quorum of the enlarged voter set.
+    // A leader that runs an earlier version replaces a voter only after the voter has stopped. Leaving voters therefore stop one at a time,
+    // in id order. Each waits until the remaining voters plus one standby can commit the entry that adds the standby.
     private bool IsOwnTurn(VoterSet voterSet) => !IsChanging(voterSet) && Remaining(voterSet) > (voterSet.Count + 1) / 2
         && !voterSet.Members.Any(member => member < settings.Member && PhaseOf(member) == DeparturePhase.Announced);
 

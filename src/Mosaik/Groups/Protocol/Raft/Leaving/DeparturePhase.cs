@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Protocol.Raft.Leaving;
 
-/// <summary>The phase of a member's graceful departure. It only advances.</summary>
+/// <summary>The phase of a member's graceful departure. A member never returns to an earlier phase.</summary>
 internal enum DeparturePhase : byte
 {
     /// <summary>The member is not leaving.</summary>

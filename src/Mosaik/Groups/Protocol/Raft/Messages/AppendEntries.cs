@@ -9,7 +9,7 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 internal readonly record struct AppendEntries(
     Term Term, PeerId Leader, LogCursor Previous, EntryBlock Entries, LogIndex LeaderCommit, MessageTail Tail)
 {
-    /// <summary>The index of the last entry, or the previous index in a heartbeat.</summary>
+    /// <summary>The index of the message's last entry. For a heartbeat, the index of <see cref="Previous"/>.</summary>
     public LogIndex EndIndex => new(Previous.Index.Value + (ulong)Entries.Count);
 
     public static bool TryRead(ReadOnlyMemory<byte> message, bool isExtended, out AppendEntries value)

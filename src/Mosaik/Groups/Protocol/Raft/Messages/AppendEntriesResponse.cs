@@ -3,7 +3,10 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>A follower's response to AppendEntries. If granted, it reports how far the follower's log matches the leader's.</summary>
+/// <summary>
+/// A follower's response to AppendEntries. On success (a Granted vote), LastIndex is the highest index that is known to match the leader's
+/// log.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct AppendEntriesResponse(Term Term, LogIndex LastIndex, Vote Vote, MessageTail Tail)
 {

@@ -59,7 +59,7 @@ internal abstract record ForwardMessage
             ? new CommandAck(id, range)
             : null;
 
-    /// <summary>Commands to append, without kind bytes. A request id asks for an acknowledgement.</summary>
+    /// <summary>Commands to append, without the entry kind prefix. The leader acknowledges them only if RequestId is set.</summary>
     internal sealed record Command(List<ReadOnlyMemory<byte>> Commands, ulong? RequestId) : ForwardMessage
     {
         /// <summary>The only term in which the commands may be appended; null means any term.</summary>
@@ -69,7 +69,7 @@ internal abstract record ForwardMessage
     /// <summary>The indices at which the leader appended the commands.</summary>
     internal sealed record CommandAck(ulong RequestId, LogRange Assigned) : ForwardMessage;
 
-    /// <summary>A strong query.</summary>
+    /// <summary>A query that the leader must answer (a strong query).</summary>
     internal sealed record Query(ReadOnlyMemory<byte> Bytes, ulong RequestId) : ForwardMessage;
 
     /// <summary>The result of a strong query, with the leader's commit index.</summary>

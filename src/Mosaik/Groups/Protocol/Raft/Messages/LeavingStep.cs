@@ -11,6 +11,6 @@ internal enum LeavingStep : byte
     /// <summary>The sender has reached <see cref="DeparturePhase.Final"/>.</summary>
     Final = 1,
 
-    /// <summary>The sender is the leader, and no longer needs the receiver.</summary>
+    /// <summary>The sender is the leader, and allows the departing receiver to stop.</summary>
     Released = 2,
 }

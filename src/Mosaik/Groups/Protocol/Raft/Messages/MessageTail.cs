@@ -5,8 +5,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
 /// <summary>
-/// The type-length-value fields (TLVs) after a Raft message. They are read only on extended bonds, and unknown types are skipped. A truncated
-/// block, a repeated type or a malformed value makes the message undecodable.
+/// The optional type-length-value fields (TLVs) at the end of a Raft message. They are read only if the peer supports the .NET extensions.
+/// Unknown types are skipped. A truncated field, a repeated type or a malformed value makes the whole message invalid.
 /// </summary>
 /// <param name="Lineage">The id of the bootstrap that wrote the entries of term 1.</param>
 /// <param name="Round">The leader's ReadIndex round.</param>
@@ -27,13 +27,13 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     /// <summary>The target of a leadership transfer.</summary>
     public PeerId? Successor { get; init; }
 
-    /// <summary>The sender's side of a partition. It is never sent with entries.</summary>
+    /// <summary>Describes the sender's side of a healing network partition. Only messages without log entries include it.</summary>
     public PartitionSide? Side { get; init; }
 
-    /// <summary>The term whose leader a forwarded call is meant for.</summary>
+    /// <summary>For a forwarded call, the term in which it was sent. A leader in any other term ignores the call.</summary>
     public Term? Term { get; init; }
 
-    /// <summary>Whether this heartbeat is the last one before quiescence.</summary>
+    /// <summary>Whether the leader pauses its heartbeats after this one, because the group is idle.</summary>
     public bool BeginsQuiescence { get; init; }
 
     /// <summary>In the response of a member that is catching up, the number of snapshot bytes that it has received.</summary>

@@ -3,12 +3,16 @@ using Mosaik.Networking.Frames;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>A frame to send. The code that takes it from the effects owns its reference.</summary>
-/// <remarks>It addresses a bond, not a peer, so that a delayed frame never reaches a restarted process with the same peer id.</remarks>
-/// <param name="Bond">The number of the bond; for a broadcast, that of the newest bond.</param>
-/// <param name="IsForAll">Whether the frame is a broadcast, which all older bonds get too.</param>
+/// <summary>
+/// A frame that the Raft core asks its driver to send. The frame is reference-counted, and the driver takes over the reference.
+/// </summary>
+/// <remarks>
+/// The destination is a bond (one specific connection) instead of a peer id, so that a delayed frame never reaches a restarted peer.
+/// </remarks>
+/// <param name="Bond">The destination bond's number. For a broadcast, the highest bond number at the time of sending.</param>
+/// <param name="IsForAll">Whether the frame is broadcast to all bonds whose number is at most <paramref name="Bond"/>.</param>
 /// <param name="Frame">The frame, including its header.</param>
-/// <param name="Kind">Determines whether a slow bond may skip the frame.</param>
+/// <param name="Kind">Determines whether a congested bond may drop the frame.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct OutgoingFrame(long Bond, bool IsForAll, SharedFrame Frame, FrameKind Kind)
 {
@@ -16,16 +20,18 @@ internal readonly record struct OutgoingFrame(long Bond, bool IsForAll, SharedFr
     public bool IsFor(long bond) => IsForAll ? bond <= Bond : bond == Bond;
 }
 
-/// <summary>The content of a frame, as far as the send queue needs to know it.</summary>
+/// <summary>Classifies a frame for the send queue.</summary>
 internal enum FrameKind
 {
-    /// <summary>A request, a response or a forwarded call. It is never skipped.</summary>
+    /// <summary>A request, a response or a forwarded call. It is never dropped.</summary>
     Message,
 
-    /// <summary>AppendEntries without entries. It is never skipped.</summary>
+    /// <summary>AppendEntries without entries. It is never dropped.</summary>
     Heartbeat,
 
-    /// <summary>AppendEntries with entries. A slow bond may skip it (<see cref="FrameKinds.MayBeSkipped"/>), and the peer then catches up.</summary>
+    /// <summary>
+    /// AppendEntries with entries. A congested bond may drop it (<see cref="FrameKinds.MayBeSkipped"/>), and the peer then catches up.
+    /// </summary>
     Entries,
 }
 
@@ -33,8 +39,8 @@ internal enum FrameKind
 internal static class FrameKinds
 {
     /// <summary>
-    /// Whether a bond with a long send queue may drop the frame. This is never allowed for a legacy peer, because a Rust member terminates its
-    /// group if it finds a gap in the leader's messages during a catch-up.
+    /// Whether a bond with a long send queue may drop the frame. This requires a peer with the .NET extensions, because a Rust member
+    /// terminates its group if it finds a gap in the leader's messages during a catch-up.
     /// </summary>
     public static bool MayBeSkipped(this FrameKind kind, bool isExtended) => kind == FrameKind.Entries && isExtended;
 }

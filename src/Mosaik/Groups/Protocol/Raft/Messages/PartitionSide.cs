@@ -13,7 +13,7 @@ internal sealed record PartitionSide(ulong Size, IReadOnlyList<LogCursor> TermHi
     /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
     public const int MaxLength = 2 + 10 + (MaxTerms * 20);
 
-    /// <summary>Reads the value of the TLV; null when it is malformed.</summary>
+    /// <summary>Decodes the value of the type-length-value (TLV) field. Returns null if it is malformed.</summary>
     public static PartitionSide? Read(ReadOnlySpan<byte> value)
     {
         var reader = new PostcardReader(value);

@@ -3,9 +3,9 @@ using Mosaik.Postcard;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>A pre-vote request. The grant repeats it.</summary>
-/// <param name="Term">The current term of the member that asks.</param>
-/// <param name="Last">The last entry of its log.</param>
+/// <summary>A pre-vote request. A response that grants the pre-vote echoes the same fields.</summary>
+/// <param name="Term">The requester's current term.</param>
+/// <param name="Last">The position of the requester's last log entry.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PreVote(Term Term, LogCursor Last)
 {

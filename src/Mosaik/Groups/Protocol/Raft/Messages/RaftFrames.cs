@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft.Messages;
 
-/// <summary>Serializes each Raft message once, into a frame that all bonds can share.</summary>
+/// <summary>Serializes each Raft message once, into a frame that can be sent on any number of connections.</summary>
 internal static class RaftFrames
 {
     private const int MaxVarint = 10;
@@ -162,7 +162,7 @@ internal static class RaftFrames
         return Seal(frame, ref writer);
     }
 
-    /// <summary>Starts a message in a frame that has room for all of it.</summary>
+    /// <summary>Starts writing a message. The frame must be large enough for the whole message.</summary>
     public static PostcardWriter Begin(SharedFrame frame, RaftMessageKind kind)
     {
         var writer = new PostcardWriter(frame.FreeSpan);

@@ -6,19 +6,21 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 /// <summary>The constants of the Raft wire format, and the checks common to all messages (docs/protocol/groups.md#raft-messages).</summary>
 internal static class RaftWire
 {
-    /// <summary>The tag of a Raft message among the messages of a bond.</summary>
+    /// <summary>The leading byte that marks a Raft message on a bond (the connection between two members).</summary>
     public const byte BondTag = 5;
 
     /// <summary>The largest payload of a frame on a bond.</summary>
     public const int MaxPayload = 64 * 1024 * 1024;
 
-    /// <summary>The bytes of a frame that are reserved for header fields and trailing TLVs.</summary>
+    /// <summary>The number of bytes in a frame that are reserved for header fields and trailing extension fields.</summary>
     public const int Overhead = 256;
 
-    /// <summary>The largest command. It fits alone in any message, together with its prefixes.</summary>
+    /// <summary>The maximum size of a command. A single command of this size fits into any message, including its prefixes.</summary>
     public const int MaxCommand = MaxPayload - (2 * Overhead);
 
-    /// <summary>Terms and indices at or above this limit are rejected. No honest member reaches it, and sums below it cannot overflow.</summary>
+    /// <summary>
+    /// Terms and indices at or above this limit are rejected. Correct members never reach it, and adding two valid values cannot overflow.
+    /// </summary>
     public const ulong NumberLimit = 1UL << 62;
 
     /// <summary>Whether the core keeps slices of a message after <see cref="RaftCore.Receive"/> returns. If not, the buffer may be reused.</summary>
@@ -36,7 +38,7 @@ internal static class RaftWire
 
     public static bool IsInRange(LogIndex index) => index.Value < NumberLimit;
 
-    // Index 0 is the sentinel and has term 0; every entry has a term.
+    // The term must be 0 if and only if the index is 0, which denotes an empty log.
     public static bool IsInRange(LogCursor cursor) =>
         IsInRange(cursor.Term) && IsInRange(cursor.Index) && cursor.Term.IsZero == cursor.Index.IsZero;
 
@@ -49,7 +51,7 @@ internal static class RaftWire
         return variant <= (uint)Vote.Abstained || reader.Fail(PostcardError.InvalidVariant);
     }
 
-    // An undecodable message is rejected, so it is not kept.
+    // Returns false for a malformed message, because the core rejects such a message without retaining it.
     private static bool HasEntries(ReadOnlySpan<byte> message)
     {
         var reader = new PostcardReader(message);
@@ -57,11 +59,11 @@ internal static class RaftWire
             && LogCursor.TryRead(ref reader, out _) && reader.TryReadUInt64(out var count) && count > 0;
     }
 
-    /// <summary>Reads a cursor in the manner of <see cref="PostcardFields"/>, and checks its range.</summary>
+    /// <summary>Reads a cursor and checks its range. As in <see cref="PostcardFields"/>, an error marks the reader as invalid.</summary>
     public static LogCursor ReadCursor(this ref PostcardReader reader) =>
         LogCursor.TryRead(ref reader, out var cursor) && reader.Require(IsInRange(cursor)) ? cursor : default;
 
-    /// <summary>Reads an index in the manner of <see cref="PostcardFields"/>, and checks its range.</summary>
+    /// <summary>Reads an index and checks its range. As in <see cref="PostcardFields"/>, an error marks the reader as invalid.</summary>
     public static LogIndex ReadIndex(this ref PostcardReader reader) => new(reader.ReadUInt64(NumberLimit - 1));
 }
 
@@ -86,22 +88,29 @@ internal enum RaftMessageKind : byte
     /// <summary>A message of log replay or snapshot transfer.</summary>
     StateSync = 5,
 
-    /// <summary>A durable watermark, sent only between members with disks. The tag is far from those that Rust may add.</summary>
+    /// <summary>
+    /// A member's durable term and commit index, sent only between members with disks. The .NET tags start at 64 to avoid future Rust tags.
+    /// </summary>
     DurableWatermark = 64,
 
-    /// <summary>A follower is not quiescent and needs heartbeats. It is sent only on bonds with a pulse.</summary>
+    /// <summary>Asks an idle leader to resume its Raft heartbeats. Sent only on connections with a shared heartbeat (pulse).</summary>
     Wake = 65,
 
-    /// <summary>A step of a graceful departure; only between members that announce departures.</summary>
+    /// <summary>Reports the progress of a graceful departure. Sent only to members that support it.</summary>
     Leaving = 66,
 
-    /// <summary>The sender hears no leader and asks whether it may campaign; only between members that support pre-vote.</summary>
+    /// <summary>
+    /// The sender has lost contact with the leader and asks whether it may start an election. Sent only to members that support pre-vote.
+    /// </summary>
     PreVote = 67,
 
-    /// <summary>The response of a member that hears no leader either.</summary>
+    /// <summary>Grants a pre-vote, because the sender has no contact with a leader either.</summary>
     PreVoteGranted = 68,
 
-    /// <summary>The sender's history has changed; only between members whose handshakes had a claim. Raft itself never sees it.</summary>
+    /// <summary>
+    /// An updated description of the sender's log history. Sent only to members that support history ids, and handled outside the Raft
+    /// core.
+    /// </summary>
     History = 69,
 
     /// <summary>Asks the leader to activate a feature level. It is sent only to a leader that supports that level.</summary>

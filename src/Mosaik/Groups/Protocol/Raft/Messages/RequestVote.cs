@@ -12,10 +12,13 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RequestVote(Term Term, PeerId Candidate, LogCursor Last, bool IsSuccessor = false)
 {
-    /// <summary>The candidate's side of a partition, while the partition may be healing.</summary>
+    /// <summary>
+    /// Describes the candidate's side of a network partition. Sent only shortly after new connections form, when a partition may be
+    /// healing.
+    /// </summary>
     public PartitionSide? Side { get; init; }
 
-    /// <summary>The id of the candidate's bootstrap. It is sent only with <see cref="Side"/>.</summary>
+    /// <summary>The id of the bootstrap that started the candidate's log. Sent only together with <see cref="Side"/>.</summary>
     public UniqueId? Lineage { get; init; }
 
     public static bool TryRead(ReadOnlySpan<byte> message, bool isExtended, out RequestVote value)

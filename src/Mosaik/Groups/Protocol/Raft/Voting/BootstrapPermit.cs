@@ -1,17 +1,26 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>What a voter may do while its log has no voter set. The driver derives it from what it knows of other nodes.</summary>
+/// <summary>
+/// Controls whether a voter may bootstrap a group that has no voter set yet. The driver chooses the value based on what other nodes
+/// announce.
+/// </summary>
 internal enum BootstrapPermit
 {
-    /// <summary>The voter may bootstrap the group among as many voters as <see cref="BootstrapQuorum"/> allows.</summary>
+    /// <summary>
+    /// The voter may bootstrap the group if the number of connected voters is within the limits of <see cref="BootstrapQuorum"/>.
+    /// </summary>
     Bounded,
 
-    /// <summary>Every known voter is bonded, so the voter may bootstrap among any number if all of them vote for it.</summary>
+    /// <summary>
+    /// All known voters are connected. The voter may bootstrap the group regardless of their number, but needs all of their votes.
+    /// </summary>
     Unanimous,
 
     /// <summary>The voter does not campaign, but it may vote.</summary>
     Wait,
 
-    /// <summary>Data exists elsewhere. The voter neither campaigns nor votes for an empty log.</summary>
+    /// <summary>
+    /// The group's data exists on another node. The voter does not campaign, and does not vote for a candidate with an empty log.
+    /// </summary>
     Refuse,
 }

@@ -1,9 +1,9 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Majority: the quorum rule that lets identically configured voters bootstrap exactly one group (docs/protocol/groups.md#bootstrapping). Among at
-/// most 2F − 1 voters, any two sets of F intersect. Elections and commits therefore need F voters until the bootstrap entry is known to be
-/// committed. Afterwards only the voter set counts.
+/// Ensures that identically configured voters bootstrap only one group in Majority mode (docs/protocol/groups.md#bootstrapping). Until the
+/// bootstrap entry is known to be committed, elections and commits need a bootstrap quorum of F voters. If at most 2F − 1 voters are
+/// running, any two such quorums overlap. After the bootstrap, the ordinary quorum applies.
 /// </summary>
 internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
 {
@@ -12,7 +12,7 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     /// <summary>F, the size of the bootstrap quorum.</summary>
     public int BootstrapQuorumSize => SizeFor(settings.Voters, settings.Members);
 
-    /// <summary>What the driver allows while the log has no voter set.</summary>
+    /// <summary>Whether, and under which conditions, the driver allows this node to bootstrap the group.</summary>
     public BootstrapPermit Permit { get; set; }
 
     /// <summary>Whether the bootstrap needs a unanimous vote, which allows more than 2F − 1 voters.</summary>
@@ -27,9 +27,12 @@ internal sealed class BootstrapQuorum(RaftSettings settings, ConfigLog configs)
     /// <summary>Whether F voters are needed in addition to a quorum of the voter set.</summary>
     public bool IsActive => configs.Committed is null && !_usesLegacyRule;
 
-    /// <summary>F for a voter count and the configured number of members, if any.</summary>
+    /// <summary>Computes F from the voter count and the configured maximum number of members, which is 0 if it is not set.</summary>
     public static int SizeFor(int voters, int members) => Math.Max(voters, (members / 2) + 1);
 
-    /// <summary>Uses the old rule once a voter of an earlier version connects: exactly n voters bootstrap, and only the voter set counts.</summary>
+    /// <summary>
+    /// Falls back to the legacy rule when a voter from an earlier release connects. Under that rule, exactly the configured number of
+    /// voters must be present, and there is no separate bootstrap quorum.
+    /// </summary>
     public void OnBondUp(BondView bond) => _usesLegacyRule |= bond is { IsVoter: true, SupportsBootstrapQuorum: false };
 }

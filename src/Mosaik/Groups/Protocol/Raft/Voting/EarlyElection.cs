@@ -1,12 +1,12 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Starts a member's first election before the bootstrap delay when no further member is expected (docs/protocol/groups.md#a-new-group). It changes
-/// only the timing, not who may campaign or what wins an election.
+/// Starts a member's first election without waiting for the bootstrap delay, once it has a bond (connection) to every expected member
+/// (docs/protocol/groups.md#a-new-group). Only the timing changes; the election rules stay the same.
 /// </summary>
 internal sealed class EarlyElection(RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy)
 {
-    /// <summary>A short delay for anything in flight: an announcement, a hint about a peer, or the application's next call.</summary>
+    /// <summary>A short delay that lets in-flight events arrive, such as a peer's announcement or the application's next call.</summary>
     private static readonly TimeSpan SettleDelay = TimeSpan.FromMilliseconds(100);
 
     private bool _isDisabled;
@@ -15,13 +15,15 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     // Whether the early election has already been tried with the current bonds.
     private bool _hasTried;
 
-    /// <summary>When the early election starts; <see cref="TimeSpan.MaxValue"/> leaves it to the election timer.</summary>
+    /// <summary>When the early election starts, or <see cref="TimeSpan.MaxValue"/> if none is scheduled.</summary>
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
-    /// <summary>The traits that this node announces in a handshake.</summary>
+    /// <summary>
+    /// The handshake flags: New if this node has never seen a term, and also Eager if it is willing to start an early election.
+    /// </summary>
     public BondTraits Traits => _isDisabled || _hasHistory ? BondTraits.None : IsEager ? BondTraits.New | BondTraits.Eager : BondTraits.New;
 
-    /// <summary>Whether neither this node nor any bonded peer rules out an early election.</summary>
+    /// <summary>Whether the state of this node and of all connected peers allows an early election.</summary>
     public bool IsPossible
     {
         get
@@ -41,7 +43,10 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     private bool IsEager => settings.MayStartEarly && quorumPolicy.IsVoter && machine.Preference == LeadershipPreference.Normal
         && (settings.AllowBootstrap || _hasHistory);
 
-    /// <summary>Records that this node saw a term in an earlier run. Others may have advanced since, so it starts early only if alone.</summary>
+    /// <summary>
+    /// Records that this node has restarted with existing Raft state. Peers may have newer data, so it starts an early election only if it
+    /// has no peers.
+    /// </summary>
     public void OnHistoryRestored() => _hasHistory = true;
 
     /// <summary>Schedules the early election if no further member is expected, and cancels it otherwise.</summary>
@@ -63,13 +68,14 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
         return isPossible;
     }
 
-    /// <summary>Cancels the schedule, which must be planned again for the new set of bonds.</summary>
+    /// <summary>Cancels the scheduled election. <see cref="Plan"/> must be called again for the new set of bonds.</summary>
     public void OnBondsChanged() => (Deadline, _hasTried) = (TimeSpan.MaxValue, false);
 
     /// <summary>Disables early elections, because the group has started.</summary>
     public void Disable() => (Deadline, _isDisabled) = (TimeSpan.MaxValue, true);
 
-    // Eager members are staggered by id, because two simultaneous candidates deny each other and wait a whole election timeout.
+    // Eager members start their elections in id order. Two simultaneous candidates would split the vote and then wait a whole election
+    // timeout.
     private int Rank()
     {
         var rank = 0;

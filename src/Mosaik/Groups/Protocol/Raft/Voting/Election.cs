@@ -2,7 +2,7 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>The vote tally of one candidacy. The set of members that were asked is fixed at its start.</summary>
+/// <summary>Counts the votes in one election. Only members that were connected when the election started are asked for a vote.</summary>
 internal sealed class Election
 {
     private readonly SortedSet<GroupMember> _requested = [];
@@ -26,7 +26,7 @@ internal sealed class Election
     /// <summary>The members that granted their vote, including the candidate, in ascending order.</summary>
     public IReadOnlyCollection<GroupMember> Granted => _granted;
 
-    /// <summary>Available: whether more than half of the members that did not abstain have granted their vote.</summary>
+    /// <summary>In Available mode, whether more than half of the members that did not abstain have granted their vote.</summary>
     public bool HasMajorityOfPresent => _granted.Count >= ((_requested.Count - _abstained.Count) / 2) + 1;
 
     public bool IsGranted(GroupMember member) => _granted.Contains(member);

@@ -16,35 +16,36 @@ internal sealed class ElectionTimer(
     private TimeSpan _firstTimeout = settings.BootstrapDelay;
     private bool _hasCampaigned;
 
-    // How often this node was elected from outside the voter set since a voter last led.
+    // How many times this node was elected while outside the voter set (as an outsider), since a member of the voter set was last the
+    // leader.
     private int _outsiderElections;
 
-    // How many catch-ups in a row were aborted because the bond with a legacy leader closed.
+    // The number of consecutive catch-ups that were aborted because the connection to a Rust leader closed.
     private int _abortedCatchUps;
 
     /// <summary>When the timer fires; <see cref="TimeSpan.MaxValue"/> if it is stopped.</summary>
     public TimeSpan Deadline { get; private set; }
 
-    /// <summary>Whether this node is leaving, and lets the timers of the other voters fire first.</summary>
+    /// <summary>Whether this node is leaving the group. Its timeout is then longer, so that other voters campaign first.</summary>
     public bool Yields { get; set; }
 
-    /// <summary>Whether this node joined less than the bootstrap delay ago, so that it may not have met all members.</summary>
+    /// <summary>Whether this node joined less than the bootstrap delay ago, and may not have connected to all members yet.</summary>
     public bool IsRecentlyJoined => step.Now < _joinedAt + settings.BootstrapDelay;
 
-    /// <summary>Whether a candidacy is allowed yet. The first one waits for the bootstrap delay.</summary>
+    /// <summary>Whether this node may start an election yet. Its first election must wait for the bootstrap delay.</summary>
     public bool AllowsCandidacy => step.Now >= Earliest;
 
     private TimeSpan Earliest => _hasCampaigned ? TimeSpan.MinValue : _joinedAt + (_firstTimeout * Factor);
 
     private bool IsOutsider => quorumPolicy.IsOutsider(settings.Member);
 
-    // A pre-vote makes a false alarm harmless and a split vote rare, so the default timeout and its jitter can be short.
+    // With pre-vote, a spurious timeout is harmless and split votes are rare, so the default timeout and its jitter can be short.
     private bool UsesShortTimeout => settings.ElectionTimeout < settings.FallbackElectionTimeout && bonds.AllSupportPreVote
         && (bonds.Count > 0 || (settings.IsMajority && _firstTimeout == TimeSpan.Zero)) && quorumPolicy is { IsVoter: true, IsCandidate: true };
 
     private double Factor => (double)machine.Preference.Factor * (IsOutsider ? OutsiderFactor : 1);
 
-    /// <summary>Starts the timer at the join. A node that already knows the voter set skips the bootstrap delay.</summary>
+    /// <summary>Starts the timer when the node joins the group. A node that already knows the voter set skips the bootstrap delay.</summary>
     public void Start(bool knowsVoterSet = false)
     {
         _joinedAt = step.Now;
@@ -57,7 +58,8 @@ internal sealed class ElectionTimer(
     /// <summary>Restarts the timer with a new random timeout.</summary>
     public void Restart()
     {
-        // A leader outside the voter set steps down immediately, so it backs off exponentially until even a reluctant voter campaigns first.
+        // An outsider that wins an election has to step down again. It therefore backs off exponentially, until even a voter with a low
+        // leadership preference times out first.
         var backoff = IsOutsider ? 1 << _outsiderElections : _abortedCatchUps == 0 ? 1 : 2 << _abortedCatchUps;
         Deadline = step.Now + (RandomTimeout() * Factor * backoff);
         if (Yields)
@@ -66,7 +68,7 @@ internal sealed class ElectionTimer(
             Deadline = Earliest;
     }
 
-    /// <summary>Restarts the timer as of an earlier time.</summary>
+    /// <summary>Restarts the timer as if it had been restarted at the time <paramref name="at"/>.</summary>
     public void RestartAt(TimeSpan at)
     {
         Restart();
@@ -74,7 +76,9 @@ internal sealed class ElectionTimer(
         Deadline = due > Earliest ? due : Earliest;
     }
 
-    /// <summary>Shortens the timeout after a request from a candidate that should not win, so that the best log is elected sooner.</summary>
+    /// <summary>
+    /// Shortens the timeout after a vote request from a candidate with an outdated log, so that a more up-to-date member is elected sooner.
+    /// </summary>
     public void Shorten()
     {
         var max = settings.ElectionTimeoutJitter > MinShortenedRange ? settings.ElectionTimeoutJitter : MinShortenedRange;
@@ -85,7 +89,10 @@ internal sealed class ElectionTimer(
             Deadline = soon;
     }
 
-    /// <summary>Shortens the timeout after the leader has crashed. The fraction that remains keeps the order of the leadership preferences.</summary>
+    /// <summary>
+    /// Shortens the timeout after the leader has crashed. The timeout is scaled down instead of set to zero, so that preferred leaders
+    /// still campaign first.
+    /// </summary>
     public void OnLeaderCrashed()
     {
         Restart();
@@ -93,13 +100,13 @@ internal sealed class ElectionTimer(
         Postpone(Earliest);
     }
 
-    /// <summary>Keeps the timer from firing before a time.</summary>
+    /// <summary>Ensures that the timer does not fire before <paramref name="until"/>.</summary>
     public void Postpone(TimeSpan until) => Deadline = Deadline < until ? until : Deadline;
 
-    /// <summary>Makes the timer fire no later than when the first candidacy is allowed.</summary>
+    /// <summary>Brings the deadline forward to the earliest time at which this node may start its first election.</summary>
     public void FireWhenAllowed()
     {
-        // The trigger may repeat before the first candidacy is allowed, and must not postpone it.
+        // Only ever move the deadline earlier, because this method can be called repeatedly during the bootstrap delay.
         var earliest = Earliest;
         if (earliest > step.Now && earliest < Deadline)
             Deadline = earliest;
@@ -117,13 +124,16 @@ internal sealed class ElectionTimer(
     /// <summary>Increases the backoff after this node was elected from outside the voter set and stepped down.</summary>
     public void OnOutsiderStepDown() => _outsiderElections = Math.Min(_outsiderElections + 1, MaxOutsiderElections);
 
-    /// <summary>Resets that backoff, because a member of the voter set leads.</summary>
+    /// <summary>Resets the outsider backoff, because a member of the voter set has become the leader.</summary>
     public void OnMemberLeads() => _outsiderElections = 0;
 
-    /// <summary>Increases the backoff after an aborted catch-up. A lagging node would only depose the leader that the others still follow.</summary>
+    /// <summary>
+    /// Increases the backoff after an aborted catch-up. An election by this lagging node would needlessly depose a leader that other
+    /// members still follow.
+    /// </summary>
     public void OnCatchUpAborted() => _abortedCatchUps = Math.Min(_abortedCatchUps + 1, MaxAbortedCatchUps);
 
-    /// <summary>Drops the bootstrap delay once this node has a leader's log, unless the delay was configured explicitly.</summary>
+    /// <summary>Cancels the bootstrap delay once this node has caught up with a leader, unless the delay was configured explicitly.</summary>
     public void SkipBootstrapDelay()
     {
         if (!settings.MayStartEarly || _firstTimeout == TimeSpan.Zero)
@@ -132,7 +142,7 @@ internal sealed class ElectionTimer(
         Restart();
     }
 
-    /// <summary>Resets the catch-up backoff, because the log matches the leader's.</summary>
+    /// <summary>Resets the catch-up backoff, because the log matches the leader's log.</summary>
     public void OnCaughtUp() => _abortedCatchUps = 0;
 
     private TimeSpan RandomUpTo(TimeSpan max) => TimeSpan.FromTicks((long)random.NextBelow((ulong)max.Ticks + 1));

@@ -2,19 +2,24 @@ using Mosaik.Groups.Protocol.Raft.Durability;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>Majority: remembers the names and disks of voters and standbys after their bonds have closed, because the log records neither.</summary>
+/// <summary>
+/// Remembers the name of each disconnected voter and standby voter, and whether it has a disk. The Raft log does not contain this
+/// information. Used only in Majority mode.
+/// </summary>
 internal sealed class KnownMembers(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, RollbackDetector watermarks)
 {
     private const int MaxAbsent = 64;
 
-    /// <summary>How long a standby that has vanished without leaving is expected back.</summary>
+    /// <summary>How long a standby is expected to reconnect after an unannounced disconnect.</summary>
     private static readonly TimeSpan ReturnTime = TimeSpan.FromSeconds(30);
 
-    // The oldest comes first.
+    // The disconnected members, in the order in which they disconnected.
     private readonly List<(VoterRecord Record, TimeSpan ExpectedUntil)> _absent = [.. settings.StoredVoters.Select(static voter => (voter, TimeSpan.MinValue))];
     private (VoterSet? Of, IReadOnlyList<VoterRecord> Records) _voters = (null, []);
 
-    /// <summary>The members of the current voter set. The instance stays the same until that set or the bonds change.</summary>
+    /// <summary>
+    /// The members of the current voter set. The same list instance is returned until the voter set or the connections change.
+    /// </summary>
     public IReadOnlyList<VoterRecord> Voters
     {
         get
@@ -32,7 +37,9 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
         : member == settings.Member || bonds.Contains(member) ? false
         : FindAbsent(member)?.HasDisk;
 
-    /// <summary>Whether a standby has lost its bond recently without leaving, as in a long pause.</summary>
+    /// <summary>
+    /// Whether a standby recently disconnected without announcing it, for example because of a long process pause, and may still return.
+    /// </summary>
     public bool ExpectsStandby(bool withDisk) => _absent.Exists(absent =>
         step.Now < absent.ExpectedUntil && (absent.Record.HasDisk == true || !withDisk) && configs.Current?.Contains(absent.Record.Member) == false);
 

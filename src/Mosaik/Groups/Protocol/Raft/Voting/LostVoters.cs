@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>Majority: records when and how voters lost their bonds. Every node keeps this record, because it may become the leader.</summary>
+/// <summary>
+/// Records when each voter disconnected, and whether it left gracefully. Used in Majority mode. Followers track this too, because they may
+/// become the leader.
+/// </summary>
 internal sealed class LostVoters(RaftSettings settings, StepContext step, ConfigLog configs)
 {
     private readonly Dictionary<GroupMember, Loss> _losses = [];

@@ -5,7 +5,8 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Majority: the quorum is a majority of the last voter set in the log, connected or not (docs/protocol/groups.md#quorums-and-votes).
+/// The quorum rules of Majority mode: a quorum is a majority of the latest voter set in the log, including disconnected voters
+/// (docs/protocol/groups.md#quorums-and-votes).
 /// </summary>
 internal sealed class MajorityQuorumPolicy(
     RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, IRaftMachine machine, Departure departure)
@@ -27,7 +28,7 @@ internal sealed class MajorityQuorumPolicy(
     public override bool IsEffective => configs.Committed?.Contains(settings.Member) == true;
 
     /// <inheritdoc/>
-    /// <remarks>The last committed voter set has its target size, and each member is this node or is bonded with that incarnation.</remarks>
+    /// <remarks>The check uses the last committed voter set. A voter that has restarted without its state does not count as present.</remarks>
     public override bool IsComplete
     {
         get
@@ -45,7 +46,10 @@ internal sealed class MajorityQuorumPolicy(
     }
 
     /// <inheritdoc/>
-    /// <remarks>During a replacement the voter set has an extra member, so one more failure can cost it the quorum.</remarks>
+    /// <remarks>
+    /// A replacement in progress is not settled: the voter set then has an extra member, so a single further failure can cause a loss of
+    /// quorum.
+    /// </remarks>
     public override bool IsSettled => !_rule.IsActive
         && (!_isVoter || configs.Committed is not { } voterSet || IsComplete || (IsEffective && voterSet.Count <= settings.TargetSizeOf(voterSet)));
 
@@ -135,7 +139,10 @@ internal sealed class MajorityQuorumPolicy(
     }
 
     /// <inheritdoc/>
-    /// <remarks>The leader first appends the bootstrap entry or a no-op, because only entries of its own term are committed by counting.</remarks>
+    /// <remarks>
+    /// A new leader first appends the bootstrap entry or a no-op, because Raft commits older entries only together with an entry of the
+    /// current term.
+    /// </remarks>
     public override ProgressTracker Elect(Election election, LogCursor last)
     {
         var firstEntry = configs.Current is null
@@ -191,8 +198,8 @@ internal sealed class MajorityQuorumPolicy(
         return true;
     }
 
-    // A voter with a log denies every bootstrap. Campaigning anyway would only raise the term, and a leader that sees the higher term in a response
-    // steps down. One persistent candidate could then keep deposing every leader.
+    // Do not try to bootstrap if a connected voter has a log, because that voter will deny its vote. Campaigning would only raise this
+    // node's term, and a leader steps down when it sees a higher term. This node could then depose one leader after another.
     private bool HasVoterWithLog()
     {
         foreach (var bond in bonds)

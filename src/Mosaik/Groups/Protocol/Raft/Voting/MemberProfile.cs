@@ -2,14 +2,18 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>Majority: the settings of a member by which a leader chooses voters. The member announces them in its handshake.</summary>
-/// <param name="DesiredVoters">Its configured voter count; null from an earlier version, which wants the count of the bootstrap.</param>
-/// <param name="Zone">Its failure domain; null = unknown.</param>
-/// <param name="Name">The name of its node, for reports about missing voters; null = unknown.</param>
+/// <summary>The settings that a member announces in its handshake in Majority mode. The leader uses them to choose voters.</summary>
+/// <param name="DesiredVoters">
+/// The member's configured voter count. Null for an earlier release, which always uses the group's initial voter count.
+/// </param>
+/// <param name="Zone">The member's failure domain, or null if it is unknown.</param>
+/// <param name="Name">The node name to show in reports of missing voters, or null if it is unknown.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct MemberProfile(int? DesiredVoters, string? Zone, string? Name = null)
 {
-    /// <summary>The highest feature level that the member supports, and the one that is active on it; null from an earlier version.</summary>
+    /// <summary>
+    /// The member's highest supported feature level and its currently active level. Null for a release without feature levels.
+    /// </summary>
     public (int Max, int Active)? Levels { get; init; }
 
     public int MaxLevel => Levels?.Max ?? 1;

@@ -5,8 +5,9 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Decides who votes, who may campaign and what a quorum is, which is where the safety modes differ. <see cref="AvailableQuorumPolicy"/> counts the
-/// connected members, and <see cref="MajorityQuorumPolicy"/> counts a voter set.
+/// Defines the rules that differ between safety modes: who votes, who may campaign, and what a quorum is.
+/// <see cref="AvailableQuorumPolicy"/> counts the connected members, and <see cref="MajorityQuorumPolicy"/> counts the members of a fixed
+/// voter set.
 /// </summary>
 /// <remarks><see cref="Elect"/> creates the <see cref="ProgressTracker"/> with which a leader applies the same rules.</remarks>
 internal abstract class QuorumPolicy(IRaftMachine machine)
@@ -27,30 +28,38 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// <summary>Whether the voter set has its target size and all voters are present.</summary>
     public virtual bool IsComplete => true;
 
-    /// <summary>Whether this node's membership is stable: it has its place in the voter set, or no place is waiting for it.</summary>
+    /// <summary>
+    /// Whether this node's membership is stable: it is already in the voter set, or it is not needed to replace a missing voter.
+    /// </summary>
     public virtual bool IsSettled => true;
 
     /// <summary>How many voters are present, and how many a quorum needs.</summary>
     public virtual QuorumStatus QuorumStatus => default;
 
-    /// <summary>Whether leader stickiness applies: a node that hears its leader ignores vote requests.</summary>
+    /// <summary>Whether leader stickiness applies: a node that has recently heard from its leader ignores vote requests.</summary>
     public virtual bool HasLeaderStickiness => false;
 
     /// <summary>Whether this node never leads, even if it has the most complete log.</summary>
     public bool NeverLeads => Preference.IsObserver && !LeadsAsLastResort;
 
-    /// <summary>Whether this node, which never leads, stops denying candidates with shorter logs because no better one has appeared.</summary>
+    /// <summary>
+    /// Whether this node abstains instead of rejecting a candidate with an outdated log. A node that never leads does so from the second
+    /// such candidate onward, so that it does not block elections.
+    /// </summary>
     public bool AbstainsForShorterLogs => NeverLeads && _shorterLogs > 1;
 
-    /// <summary>Whether this node wants to lead, or must stand in as the leader.</summary>
+    /// <summary>Whether this node takes part in elections as a candidate, either by preference or as a last resort.</summary>
     public bool IsCandidate => _standsIn || !Preference.IsObserver;
 
     protected LeadershipPreference Preference => machine.Preference;
 
-    /// <summary>Whether an observer leads when no other member can. In Majority it must, because it may hold the last copy of a commit.</summary>
+    /// <summary>
+    /// Whether an observer (a member that prefers not to lead) becomes the leader if no other member can. Always true in Majority mode,
+    /// because the observer may hold the only remaining copy of a committed entry.
+    /// </summary>
     protected virtual bool LeadsAsLastResort => Preference.StandsIn;
 
-    /// <summary>Majority: promotes this learner, which has never voted, to a voter.</summary>
+    /// <summary>In Majority mode, promotes this learner, which has never voted, to a voter.</summary>
     public virtual void BecomeVoter()
     {
         // Without learners, every member is a voter already.
@@ -59,16 +68,22 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// <summary>Records that this node has accepted a leader.</summary>
     public void OnLeaderAccepted() => (_standsIn, _shorterLogs) = (false, 0);
 
-    /// <summary>Records a would-be leader with an outdated log. An observer stands in only the second time, so that others can win first.</summary>
+    /// <summary>
+    /// Records that a candidate or leader was rejected for its outdated log. An observer campaigns only after the second rejection, so that
+    /// other members can win first.
+    /// </summary>
     public void OnShorterLog() => _standsIn |= ++_shorterLogs > 1 && LeadsAsLastResort;
 
     /// <summary>The term of the next candidacy.</summary>
     public abstract Term NextTerm(Term current);
 
-    /// <summary>Whether this node may campaign now, given the bonded members and the last entry of its own log.</summary>
+    /// <summary>Whether this node may campaign now, given the connected members and its last log entry.</summary>
     public abstract bool MayRequestVotes(LogCursor last);
 
-    /// <summary>Whether to deny a candidate whose log, ending at <paramref name="last"/>, is up to date, because it must not lead yet.</summary>
+    /// <summary>
+    /// Whether to deny a vote even though the candidate's log is up to date, because the group must not start yet. <paramref name="last"/>
+    /// is the candidate's last entry.
+    /// </summary>
     public abstract bool WithholdsVote(LogCursor last);
 
     /// <inheritdoc cref="RaftCore.Permit"/>
@@ -83,7 +98,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// <summary>Records the term of a candidate that cannot win, so that this node's next candidacy uses a higher term.</summary>
     public virtual void Preempt(Term requestedTerm)
     {
-        // With striped terms, candidates do not compete for the same term.
+        // Not needed in Available mode, where candidates use randomized term numbers and do not compete for the same term.
     }
 
     /// <summary>Decides the vote for a candidate whose log is up to date, if this node has voted for no other candidate in the term.</summary>
@@ -108,7 +123,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
         // Only a fixed voter set tracks absences.
     }
 
-    /// <summary>Records that a member's bond has closed, and whether the member sent a leave notification.</summary>
+    /// <summary>Records that a member has disconnected, and whether it sent a leave notification.</summary>
     public virtual void OnBondDown(GroupMember member, bool departed)
     {
         // Only a fixed voter set tracks absences.

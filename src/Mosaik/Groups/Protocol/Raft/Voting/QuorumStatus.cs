@@ -2,16 +2,19 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>Majority: how many voters are present, and how many a quorum needs. All counts are zero in Available.</summary>
+/// <summary>In Majority mode, how many voters are present, and how many a quorum needs. All counts are zero in Available mode.</summary>
 /// <param name="Members">The size of the current voter set; 0 until the bootstrap is known to be committed.</param>
 /// <param name="Needed">The quorum size, or the size of the bootstrap quorum while Members is 0.</param>
-/// <param name="Present">The number of voters that are present, including this node if it is one.</param>
+/// <param name="Present">The number of voters that are present, including this node if it is a voter.</param>
 /// <param name="WithoutState">The number of voters whose node has restarted without its state.</param>
 /// <param name="AllowBootstrap">Whether this node would take part in a bootstrap.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct QuorumStatus(int Members, int Needed, int Present, int WithoutState, bool AllowBootstrap = true)
 {
-    /// <summary>Whether the voter set is reduced to a minority that any new member can enlarge. The counts then refer to its target size.</summary>
+    /// <summary>
+    /// Whether the voter set has shrunk below a majority of its target size, and is waiting for new members. The counts then refer to the
+    /// target size.
+    /// </summary>
     public bool AwaitsStandbys { get; init; }
 
     /// <summary>Whether the group is bootstrapping, so that the counts refer to the bootstrap quorum.</summary>

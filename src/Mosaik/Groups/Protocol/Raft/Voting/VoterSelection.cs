@@ -3,9 +3,9 @@ using Mosaik.Groups.Protocol.Raft.Leaving;
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>
-/// Majority: the rules that choose voters at the bootstrap, in a handover, for a replacement and when the group is resized
-/// (docs/protocol/groups.md#choosing-voters). A member without a disk never replaces a voter with a disk, because the group could then not
-/// restart.
+/// Chooses the voters in Majority mode when a group is bootstrapped or resized, and when a voter is replaced by a standby, which is a
+/// member that can become a voter (docs/protocol/groups.md#choosing-voters). A member without a disk never replaces a voter with a disk,
+/// because the group could then lose its ability to restart.
 /// </summary>
 internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, ConfigLog configs, KnownMembers known, Departure departure)
 {
@@ -28,19 +28,22 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
 
     private bool DependsOnMemory => configs.Current?.Members.Count(HasDisk) < configs.Quorum;
 
-    /// <summary>Whether a member has a disk. A voter that this node has never met is assumed to have one if another voter has.</summary>
+    /// <summary>Whether a member has a disk. If that is unknown, a disk is assumed when any other voter has a disk.</summary>
     public bool HasDisk(GroupMember member) => known.HasDisk(member) ?? UsesDisks;
 
     /// <summary>Whether a standby may take a voter's place.</summary>
     public bool MayReplace(BondView standby, GroupMember voter) => standby.IsDurable || !HasDisk(voter);
 
-    /// <summary>Whether a standby counts toward a larger voter count. A group that is entirely on disks stays so.</summary>
+    /// <summary>Whether a standby may be used to increase the voter count. If all voters have disks, the standby must have a disk too.</summary>
     public bool MayEnlarge(BondView standby, VoterSet voterSet) => voterSet.Members.Any(voter => MayReplace(standby, voter));
 
-    /// <summary>Whether a standby may take a vacant place. As at the bootstrap, a member without a disk gets it only if no disk is available.</summary>
+    /// <summary>
+    /// Whether a standby may fill a vacancy in the voter set. As during bootstrap, a standby without a disk is chosen only if no standby
+    /// has a disk.
+    /// </summary>
     public bool MayFillVacancy(BondView standby, VoterSet voterSet)
     {
-        // The addition would undo a reduction of the set to the voters with disks.
+        // While a voter with a disk is leaving, the set is deliberately reduced to voters with disks. Adding this standby would undo that.
         if (configs.IsReduced && !standby.IsDurable && voterSet.Members.Any(member => HasDisk(member) && departure.PhaseOf(member) > DeparturePhase.None))
             return false;
         var (reachable, isDiskAvailable) = (voterSet.Count, false);
@@ -50,18 +53,19 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
                 (reachable, isDiskAvailable) = (reachable + 1, isDiskAvailable || bond.IsDurable);
         }
 
-        // An earlier version commits with a plain majority, so it joins a reduced set only if the set can grow until that is enough.
+        // Earlier releases do not know the stricter quorum of a reduced set, and commit with a simple majority. Add such a standby only if
+        // there are enough standbys to grow the set until a simple majority equals the stricter quorum.
         return configs.IsReduced
             ? standby.SupportsReduction || reachable / 2 >= settings.TargetSizeOf(voterSet) / 2
             : standby.IsDurable || !isDiskAvailable;
     }
 
-    /// <summary>Whether a standby that could take a voter's place has lost its bond recently, and may return.</summary>
+    /// <summary>Whether a standby that could replace the voter has disconnected recently and may return.</summary>
     public bool ExpectsStandbyFor(GroupMember voter) => known.ExpectsStandby(HasDisk(voter));
 
     /// <summary>
-    /// Ranks this node or a bonded member; the lowest rank is added first and removed last. Leadership has priority over zone balance,
-    /// because removing the leader costs an election, and a crowded zone always has another voter.
+    /// Returns a member's sort key. The member with the lowest key is added first and removed last. Being the leader matters more than zone
+    /// balance: removing the leader causes an election, and an overrepresented zone always has another voter that can be removed.
     /// </summary>
     public (bool IsLeaving, bool LacksDisk, bool IsFollower, int Crowding, GroupMember Member) Rank(GroupMember member, VoterSet voterSet) =>
         (departure.PhaseOf(member) > DeparturePhase.None, !HasDisk(member), member != settings.Member, Crowding(member, voterSet), member);
@@ -76,8 +80,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     }
 
     /// <summary>
-    /// Whether a standby should displace a voter: it adds a disk, or its zone has at least two voters fewer than another. Each swap adds a disk
-    /// or evens out the zones, so swaps terminate.
+    /// Whether swapping a voter for this standby would improve the set: the standby has a disk and the voter does not, or the standby's
+    /// zone has at least two fewer voters than another zone. Every swap is a strict improvement, so swapping cannot loop.
     /// </summary>
     public bool Improves(BondView standby, VoterSet voterSet)
     {
@@ -95,8 +99,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         HasDisk(added) == HasDisk(voter) ? Crowding(voter, voterSet) > Crowding(added, voterSet) : HasDisk(added);
 
     /// <summary>
-    /// The members that may be removed from an oversized voter set. Voters with disks qualify only if one has just been added, or if all
-    /// voters have disks.
+    /// Returns the members that may be removed from an oversized voter set. A voter with a disk may be removed only if a voter with a disk
+    /// was just added, or if all voters have disks.
     /// </summary>
     public GroupMember[] Removable(VoterSet voterSet)
     {
@@ -105,10 +109,16 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         return hasGainedDisk || diskless.Length == 0 ? [.. voterSet.Members] : diskless;
     }
 
-    /// <summary>Whether a voter's departure could end the quorum permanently. Only a leader knows whether the other voters can spare it.</summary>
+    /// <summary>
+    /// Whether a voter's departure could cause a permanent loss of quorum. Such a voter needs the leader's permission to stop, because only
+    /// the leader knows whether the other voters suffice.
+    /// </summary>
     public bool NeedsRelease(GroupMember voter) => !HasDisk(voter) || DependsOnMemory;
 
-    /// <summary>The next voter to remove without a replacement, or null. An ordinary rolling update of three or more voters removes none.</summary>
+    /// <summary>
+    /// Returns the next voter to remove without a replacement, or null. An ordinary rolling update of three or more voters needs no such
+    /// removal.
+    /// </summary>
     public GroupMember? NextToDrop(VoterSet voterSet)
     {
         var gone = Droppable(voterSet);
@@ -117,7 +127,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         foreach (var bond in bonds)
         {
             if (bond.Profile.DesiredVoters is null)
-                return null; // this member cannot read a target size
+                return null; // this member runs a release that cannot read entries with a target size
         }
 
         return voterSet.Members.Except(gone).All(CanLeadReducedSet)
@@ -125,9 +135,9 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
             : null;
     }
 
-    // A voter without a disk never returns, and cannot hand over its vote while there is no quorum. Before the quorum is lost, the set is
-    // therefore reduced until the staying voters, or those with disks, form a quorum. Absent voters with disks are removed too, because one
-    // step of the reduction needs every voter.
+    // A stopped voter without a disk is lost permanently, and it cannot be replaced once there is no quorum. The set is therefore reduced
+    // in advance, until either the staying voters or the voters with disks form a quorum. Absent voters with disks are removed too, because
+    // the set passes through a size at which the quorum requires every voter.
     private GroupMember[] Droppable(VoterSet voterSet)
     {
         if (!DependsOnMemory || voterSet.Members.Count(IsStaying) >= configs.Quorum)
@@ -140,7 +150,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
 
     private bool IsAvailable(GroupMember member) => departure.PhaseOf(member) < DeparturePhase.Final;
 
-    // A leader of an earlier version would acknowledge writes with too few voters.
+    // A leader from an earlier release does not know the reduced set's quorum rules, and would acknowledge writes that too few voters have
+    // stored.
     private bool CanLeadReducedSet(GroupMember member) => IsAvailable(member) && bonds.Find(member) is not { SupportsReduction: false };
 
     private int Crowding(GroupMember member, VoterSet voterSet) => _zones.OtherVotersInZone(member, voterSet, countsSelf: departure.Phase == DeparturePhase.None);

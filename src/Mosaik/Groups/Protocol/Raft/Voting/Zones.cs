@@ -1,9 +1,12 @@
 namespace Mosaik.Groups.Protocol.Raft.Voting;
 
-/// <summary>Majority: counts the voters per failure domain (docs/protocol/groups.md#zones). Members without a zone share one.</summary>
+/// <summary>
+/// Counts the voters in each zone (failure domain) in Majority mode (docs/protocol/groups.md#zones). All members without a configured zone
+/// count as one zone.
+/// </summary>
 internal sealed class Zones(RaftSettings settings, BondTable bonds)
 {
-    /// <summary>Whether the bonded voters and this node are in more than one zone.</summary>
+    /// <summary>Whether this node and the connected voters span more than one zone.</summary>
     public bool AreSeveral
     {
         get
@@ -19,9 +22,9 @@ internal sealed class Zones(RaftSettings settings, BondTable bonds)
     }
 
     /// <summary>The number of other voters in a member's zone that are present and not leaving.</summary>
-    /// <param name="member">This node or a bonded member.</param>
+    /// <param name="member">This node or a connected member.</param>
     /// <param name="voterSet">The voter set, which need not contain the member.</param>
-    /// <param name="countsSelf">False if this node is leaving.</param>
+    /// <param name="countsSelf">Whether to count this node. Pass false if it is leaving.</param>
     public int OtherVotersInZone(GroupMember member, VoterSet voterSet, bool countsSelf = true)
     {
         var zone = member == settings.Member ? settings.Zone : bonds.Find(member)?.Profile.Zone;

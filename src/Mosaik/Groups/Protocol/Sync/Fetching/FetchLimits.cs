@@ -1,4 +1,7 @@
 namespace Mosaik.Groups.Protocol.Sync.Fetching;
 
-/// <summary>The limits of a <see cref="RangeFetcher{TContent}"/> for each source. A batch is the number of positions in one request.</summary>
+/// <summary>
+/// The per-peer limits of a <see cref="RangeFetcher{TContent}"/>. MaxWindow limits the concurrent requests, and MaxBatch limits the items
+/// in one request.
+/// </summary>
 internal sealed record FetchLimits(TimeSpan Timeout, TimeSpan MaxBackoff, int MaxWindow, int MaxBatch);

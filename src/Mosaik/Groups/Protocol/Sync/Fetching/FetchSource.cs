@@ -1,6 +1,6 @@
 namespace Mosaik.Groups.Protocol.Sync.Fetching;
 
-/// <summary>The request window, batch size and backoff of one source.</summary>
+/// <summary>The adaptive request window, batch size and backoff for one peer from which data is fetched.</summary>
 internal sealed class FetchSource(FetchLimits limits)
 {
     private const int FirstBatch = 8;
@@ -12,13 +12,13 @@ internal sealed class FetchSource(FetchLimits limits)
 
     private int _failures;
 
-    /// <summary>The smallest window, which keeps the source busy on a low-latency link.</summary>
+    /// <summary>The minimum window size. It is enough to keep the peer busy on a low-latency link.</summary>
     public int MinWindow { get; } = Math.Min(2, limits.MaxWindow);
 
-    /// <summary>The limit of requests in flight. A quick response raises it by one, and a slow response lowers it.</summary>
+    /// <summary>The maximum number of requests in flight. A fast response raises it by one, and a slow response lowers it by one.</summary>
     public int Window { get; private set; } = Math.Min(2, limits.MaxWindow);
 
-    /// <summary>The positions per request. It grows while responses are small or take a fraction of the timeout.</summary>
+    /// <summary>The number of items per request. It grows while responses are small or arrive well within the timeout.</summary>
     public int Batch { get; private set; } = Math.Min(FirstBatch, limits.MaxBatch);
 
     public TimeSpan AnsweredAt { get; private set; } = TimeSpan.MinValue;
@@ -28,7 +28,10 @@ internal sealed class FetchSource(FetchLimits limits)
     /// <summary>Whether the source has timed out so often that it should be replaced.</summary>
     public bool IsUnresponsive => _failures >= MaxFailures;
 
-    /// <summary>Adapts the limits to a response with <paramref name="count"/> of the <paramref name="requested"/> positions.</summary>
+    /// <summary>
+    /// Adjusts the window and the batch size after a response that contained <paramref name="count"/> of the <paramref name="requested"/>
+    /// items.
+    /// </summary>
     public void Succeed(int requested, int count, int bytes, TimeSpan elapsed, TimeSpan now)
     {
         _failures = 0;
@@ -37,7 +40,7 @@ internal sealed class FetchSource(FetchLimits limits)
         if (elapsed > limits.Timeout / 2 && bytes > SmallResponseBytes)
             Batch = Math.Max(1, count / 2);
         else if (count < requested)
-            Batch = count; // a response cannot hold more
+            Batch = count; // the peer could not fit more items into one response
         else if (bytes <= SmallResponseBytes || (elapsed <= limits.Timeout / 4 && bytes < LargeResponseBytes))
             Batch = (int)Math.Min(Math.Max(Batch, count * 2L), limits.MaxBatch);
     }

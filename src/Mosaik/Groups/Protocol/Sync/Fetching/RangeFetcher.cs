@@ -22,10 +22,10 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     /// <summary>The exclusive end, which may move during the fetch.</summary>
     public ulong End { get; set; }
 
-    /// <summary>The ranges that are in flight, or wait for earlier ranges.</summary>
+    /// <summary>The number of ranges that are in flight, or have arrived out of order and are buffered.</summary>
     public int Count => _ranges.Count;
 
-    /// <summary>The requests in flight.</summary>
+    /// <summary>The number of requests in flight.</summary>
     public int OpenCount => _ranges.Count(static p => !p.HasArrived);
 
     /// <summary>Restarts the fetch, and keeps the statistics of the sources.</summary>
@@ -42,7 +42,7 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
         return source;
     }
 
-    /// <summary>The requests in flight to one member.</summary>
+    /// <summary>Returns the number of requests in flight to one member.</summary>
     public int OpenOf(PeerId peer) => _ranges.Count(p => p.Source == peer && !p.HasArrived);
 
     /// <summary>Finds the first range that has not been requested.</summary>
@@ -111,7 +111,7 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     public PeerId[] LateSources(TimeSpan now) =>
         [.. _sources.Keys.Where(s => _ranges.Exists(p => p.Source == s && !p.HasArrived && DueAt(p) <= now))];
 
-    /// <summary>The next request timeout or end of a backoff.</summary>
+    /// <summary>The earliest time at which a request times out or a backoff expires.</summary>
     public TimeSpan NextDeadline(TimeSpan now)
     {
         var next = TimeSpan.MaxValue;
@@ -130,7 +130,10 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
         return next;
     }
 
-    /// <summary>A member responds in order, so each response restarts the timeout of its next request, as does the end of a backoff.</summary>
+    /// <summary>
+    /// Returns when a request times out. A member responds in order, so the timeout runs from the latest of three times: the request, the
+    /// member's last response, and the end of its backoff.
+    /// </summary>
     private TimeSpan DueAt(RequestedRange<TContent> range)
     {
         var source = SourceOf(range.Source);

@@ -3,7 +3,9 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Sync.Fetching;
 
-/// <summary>A range that is in flight, or has arrived and waits for earlier ranges.</summary>
+/// <summary>
+/// A requested range of log entries or snapshot items. It is either in flight, or buffered until all earlier ranges have arrived.
+/// </summary>
 internal sealed class RequestedRange<TContent>(PeerId source, ulong start, ulong end, TimeSpan requestedAt)
 {
     public PeerId Source => source;
