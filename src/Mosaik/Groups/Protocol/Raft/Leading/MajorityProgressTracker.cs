@@ -49,7 +49,9 @@ internal sealed class MajorityProgressTracker : ProgressTracker
     public override ulong ConfirmedRound => ReachedByQuorum(ulong.MaxValue, static (self, member) => self._progress.RoundOf(member));
 
     /// <inheritdoc/>
-    /// <remarks>The deadline is one election timeout after the last contact with a quorum. The election counts as the first contact.</remarks>
+    /// <remarks>
+    /// The deadline is one election timeout after the last contact with a quorum. Initially, it is measured from the election.
+    /// </remarks>
     public override TimeSpan Deadline
     {
         get

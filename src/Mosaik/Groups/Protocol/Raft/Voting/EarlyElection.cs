@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 /// </summary>
 internal sealed class EarlyElection(RaftSettings settings, StepContext step, BondTable bonds, IRaftMachine machine, QuorumPolicy quorumPolicy)
 {
-    /// <summary>A short delay that lets in-flight events arrive, such as a peer's announcement or the application's next call.</summary>
+    /// <summary>A short delay to wait for events in flight, such as a peer's announcement or the application's next call.</summary>
     private static readonly TimeSpan SettleDelay = TimeSpan.FromMilliseconds(100);
 
     private bool _isDisabled;
