@@ -15,7 +15,7 @@ internal sealed class AgreedClock
     /// <summary>The size of the timestamp that precedes each command.</summary>
     public const int Length = sizeof(long);
 
-    /// <summary>The end of the year 9999, beyond which .NET has no dates.</summary>
+    /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const long MaxTimestamp = 253_402_300_799_999;
 
     /// <summary>The feature level that a rewind needs.</summary>
@@ -33,7 +33,7 @@ internal sealed class AgreedClock
     private long _known;
     private TimeSpan? _knownAt, _aheadSince, _farAheadSince;
 
-    /// <summary>Is mixed into the signature of a state machine whose commands have timestamps.</summary>
+    /// <summary>An id that is hashed into the signature of every state machine whose commands have timestamps.</summary>
     public static UniqueId Signature { get; } = UniqueId.From("mosaik.net/groups/agreed-time/1");
 
     /// <summary>The timestamp of the last applied command.</summary>

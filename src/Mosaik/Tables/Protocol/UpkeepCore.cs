@@ -6,7 +6,8 @@ namespace Mosaik.Tables.Protocol;
 /// <summary>Decides when the leader expires rows and leases (docs/protocol/tables.md#expiration).</summary>
 internal sealed class UpkeepCore
 {
-    // The shortest interval batches rows that expire one after another. The longest one notices a jump of the wall clock.
+    // MinInterval lets one command cover rows that expire in quick succession. MaxInterval limits how long a wall-clock jump goes
+    // unnoticed.
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(10), MaxInterval = TimeSpan.FromSeconds(5);
 
     private readonly LeaseTracker _tracker = new(session: 0, TableLimits.Lease);
@@ -26,12 +27,13 @@ internal sealed class UpkeepCore
     /// <param name="next">When to ask again, unless the table changes.</param>
     public TableCommand? TakeCommand(TableCore table, ulong term, long stamp, TimeSpan now, out TimeSpan next)
     {
-        // No process could renew its lease while there was no leader.
+        // Restart all lease timeouts in a new term, because no process could renew its lease while there was no leader.
         if (_term != term)
             _tracker.Clear();
         _term = term;
 
-        // Owners do not rely on their leases for mutual exclusion, so a batch number can stand in for the time of a renewal.
+        // The tracker expects a renewal time, but receives the owner's batch number. That is sufficient, because these leases are not used
+        // for mutual exclusion.
         foreach (var (owner, renewal) in table.Leases)
             _tracker.OnRenewed(owner, new TimeSpan((long)renewal), TableLimits.Lease, now);
         next = now;

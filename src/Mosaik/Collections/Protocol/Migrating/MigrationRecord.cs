@@ -2,7 +2,10 @@ using System.Globalization;
 
 namespace Mosaik.Collections.Protocol.Migrating;
 
-/// <summary>The progress of a migration, stored as text in a dedicated register (docs/protocol/migrations.md).</summary>
+/// <summary>
+/// The progress of a migration from a source collection to a target collection. It is stored as text in a dedicated register
+/// (docs/protocol/migrations.md).
+/// </summary>
 /// <param name="IsComplete">Whether the target has all items.</param>
 /// <param name="Term">The term of the target's leader that wrote the record.</param>
 /// <param name="Digest">The digest of the converted items while copying, and of the source once complete; <see cref="NoDigest"/> before the first item.</param>
