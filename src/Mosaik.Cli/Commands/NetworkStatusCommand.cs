@@ -32,7 +32,8 @@ internal static class NetworkStatusCommand
         var largest = overview.Groups.Where(static group => group.StateBytes > 0).OrderByDescending(static group => group.StateBytes).Take(5).ToList();
         if (largest.Count == 0)
             yield break;
-        foreach (var (node, resource, usage) in OverviewJson.QuotasOf(overview).GroupBy(static quota => quota.Resource, static (_, all) => all.MaxBy(static quota => quota.Usage.Percent)))
+        foreach (var (node, resource, usage) in OverviewJson.QuotasOf(overview)
+            .GroupBy(static quota => quota.Resource, static (_, all) => all.MaxBy(static quota => quota.Usage.Percent), StringComparer.Ordinal))
             yield return $"The fullest {resource} quota is at {usage.Percent}%: {usage} on {node}.";
         yield return $"Data in memory: {string.Join(", ", largest.Select(static group => $"{group.Name} {Usage.TextOf(group.StateBytes ?? 0)}"))}.";
     }

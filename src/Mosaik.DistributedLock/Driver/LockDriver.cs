@@ -131,10 +131,10 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         {
             if (item.Claim.Caller is not LockCaller caller)
                 continue;
-            if (item.News == ClaimEvent.Lost)
+            if (item.Event == ClaimEvent.Lost)
                 Context.Scheduler.Post(() => NotifyLostAsync(caller, loss));
-            else if (item.News != ClaimEvent.Released)
-                caller.Result.TrySetResult(item.News);
+            else if (item.Event != ClaimEvent.Released)
+                caller.Result.TrySetResult(item.Event);
             if (item.Claim.Phase == ClaimPhase.Removed)
                 caller.Removed.TrySetResult();
         }

@@ -28,7 +28,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
     public TimeSpan Now { get; set; }
 
     /// <summary>The events to deliver to callers, in order.</summary>
-    public Queue<(Claim Claim, ClaimEvent News)> Events { get; } = new();
+    public Queue<(Claim Claim, ClaimEvent Event)> Events { get; } = new();
 
     public int Count => _claims.Count;
 

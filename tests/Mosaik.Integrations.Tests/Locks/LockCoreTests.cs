@@ -98,7 +98,7 @@ public sealed class LockCoreTests
     {
         commands.ForEach(command => _table.Apply(command, 0));
         _session.Advance();
-        List<ClaimEvent> news = [.. _session.Events.Select(static item => item.News)];
+        List<ClaimEvent> news = [.. _session.Events.Select(static item => item.Event)];
         _session.Events.Clear();
         return news;
     }

@@ -44,7 +44,7 @@ internal sealed class QuorumClock(long initial)
 
     private void Adjust(long own)
     {
-        ClockSample[] clocks = _isVoter ? [.. _peers, new(own, own)] : _peers;
+        var clocks = _isVoter ? [.. _peers, new(own, own)] : _peers;
         UpperBound = null;
         if (clocks.Length < _quorum)
             return;

@@ -44,7 +44,7 @@ internal sealed class SessionCore<TRequest>(Action<TRequest, OfflineOutcome> fai
     /// </summary>
     public TItem[] Build<TItem>(Func<TRequest, TItem> select, TItem noOp)
     {
-        TItem[] items = _batch.Count == 0 ? [] : new TItem[_batch.Count];
+        var items = _batch.Count == 0 ? [] : new TItem[_batch.Count];
         for (var i = 0; i < items.Length; i++)
             items[i] = _batch[i] is { IsAnswered: false, IsCanceled: false } ? select(_batch[i]) : noOp;
         return items;
