@@ -31,7 +31,7 @@ public sealed partial class MosaikRateLimits
     private readonly ConcurrentDictionary<Limit, MethodInfo?> _factories = new();
 
     // Recently created limiters of policies that passed no limit name.
-    private readonly ConcurrentDictionary<BucketKey, SharedLimiter> _unnamed = new();
+    private readonly ConcurrentDictionary<BucketKey, SharedLimiter> _recentLimiters = new();
 
     internal MosaikRateLimits(PermitBatcher batcher, ILogger logger) => (_batcher, _logger) = (batcher, logger);
 
@@ -120,10 +120,10 @@ public sealed partial class MosaikRateLimits
     private void WarnIfDuplicate(Limit limit, MethodInfo factory, BucketKey bucket, SharedLimiter limiter)
     {
         // Policies added by a loop or a helper method have the same factory. Detect them by finding two live limiters for the same bucket.
-        var hasDuplicate = _unnamed.TryGetValue(bucket, out var other) && !other.IsDisposed;
-        if (_unnamed.Count >= MaxTrackedLimits)
-            _unnamed.Clear();
-        _unnamed[bucket] = limiter;
+        var hasDuplicate = _recentLimiters.TryGetValue(bucket, out var other) && !other.IsDisposed;
+        if (_recentLimiters.Count >= MaxTrackedLimits)
+            _recentLimiters.Clear();
+        _recentLimiters[bucket] = limiter;
         if (!_factories.TryGetValue(limit, out var first) && _factories.Count < MaxTrackedLimits)
             first = _factories.GetOrAdd(limit, factory);
         if (first is not null && (first != factory || hasDuplicate) && _factories.TryUpdate(limit, null, first))

@@ -105,7 +105,7 @@ internal sealed record NodeSettings
     }
 
     /// <summary>Returns a copy of the settings that enables round-trip time measurement for all peers.</summary>
-    public NodeSettings WithRoundTrips() => this with { Discovery = Discovery with { RttProbe = RttProbe.Always } };
+    public NodeSettings WithRttProbes() => this with { Discovery = Discovery with { RttProbe = RttProbe.Always } };
 
     /// <summary>Reads the discovery intervals from the command line.</summary>
     public static DiscoveryOptions DiscoveryOf(ParseResult parsed)

@@ -10,7 +10,7 @@ internal sealed class ProgressBar(TextWriter errors, int total) : IDisposable
     private const int Width = 25;
 
     private int _percent = -1;
-    private int _drawn;
+    private int _drawnLength;
 
     /// <summary>Whether the bar is drawn.</summary>
     public bool IsVisible { get; init; } = !Console.IsErrorRedirected && Environment.GetEnvironmentVariable("TERM") != "dumb";
@@ -22,13 +22,13 @@ internal sealed class ProgressBar(TextWriter errors, int total) : IDisposable
         if (!IsVisible || percent == _percent)
             return;
         var line = string.Create(CultureInfo.InvariantCulture, $"[{new string('#', Width * percent / 100),-Width}] {percent,3}%  {done} of {total}");
-        (_percent, _drawn) = (percent, line.Length);
+        (_percent, _drawnLength) = (percent, line.Length);
         errors.Write($"\r{line}");
     }
 
     public void Dispose()
     {
-        if (_drawn > 0)
-            errors.Write($"\r{new string(' ', _drawn)}\r");
+        if (_drawnLength > 0)
+            errors.Write($"\r{new string(' ', _drawnLength)}\r");
     }
 }

@@ -30,7 +30,7 @@ internal sealed partial class MosaikBackplane(Network network, TimeProvider time
             var subscription = new Subscription(
                 network.Streams.Broadcast<byte[]>($"fusion-cache/1/{options.ChannelName}", new BroadcastOptions { Format = DatumFormat.Postcard }), options);
             _completion = Task.WhenAll(
-                _completion, TaskScheduler.Default.StartForApplication(() => ListenAsync(subscription)), TaskScheduler.Default.StartForApplication(() => ExpireAfterGapsAsync(subscription)));
+                _completion, TaskScheduler.Default.StartApplicationCode(() => ListenAsync(subscription)), TaskScheduler.Default.StartApplicationCode(() => ExpireAfterGapsAsync(subscription)));
             _subscription = subscription;
         }
 

@@ -107,10 +107,10 @@ public sealed partial class MosaikBuilder
     private static DatumFormat? FormatOf(NodeStarter starter, SettingsSection section) =>
         section.Value("Format", FormatText.Parse, null) is var format && format?.Name == starter.DefaultFormat.Name ? starter.DefaultFormat : format;
 
-    private static T Bind<T>(NodeStarter starter, SettingsSection section, T defaults, string ownKey)
+    private static T Bind<T>(NodeStarter starter, SettingsSection section, T defaults, string additionalKey)
         where T : ReplicationOptions
     {
-        var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, ownKey, "Format");
+        var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, additionalKey, "Format");
         return options.IsStored == true && starter.Options is { DataDirectory: null }
             ? throw section.Invalid(section.Text("Stored") is null ? "IsStored" : "Stored", $"is true, so {RootSection}:DataDirectory must be set")
             : options;

@@ -52,7 +52,7 @@ internal static class RelayProbe
 
     private static async ValueTask<HttpResponseMessage> SendPingAsync(HttpClient client, Uri relay, CancellationToken cancellationToken)
     {
-        var response = await client.GetAsync(RelayUrl.PingOf(relay), cancellationToken).ConfigureAwait(false);
+        var response = await client.GetAsync(RelayUrl.GetPingUrl(relay), cancellationToken).ConfigureAwait(false);
         return response.EnsureSuccessStatusCode();
     }
 

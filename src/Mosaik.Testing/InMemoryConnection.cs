@@ -83,7 +83,7 @@ internal sealed class InMemoryConnection : ITransportConnection
     internal LinkedListNode<InMemoryConnection>? TransportListNode { get; set; }
 
     /// <summary>The peer's side of this connection.</summary>
-    internal InMemoryConnection Other { get; set; } = null!; // set by the network right after it creates both sides
+    internal InMemoryConnection RemoteSide { get; set; } = null!; // set by the network right after it creates both sides
 
     public async ValueTask<ITransportStream> OpenStreamAsync(
         TransportStreamDirection direction, CancellationToken cancellationToken = default)
@@ -169,8 +169,8 @@ internal sealed class InMemoryConnection : ITransportConnection
                 return;
             _network.Deliver(this, () =>
             {
-                Other._openLimit[(int)direction] = Math.Max(Other._openLimit[(int)direction], count);
-                Other.GrantStreamSlots(direction);
+                RemoteSide._openLimit[(int)direction] = Math.Max(RemoteSide._openLimit[(int)direction], count);
+                RemoteSide.GrantStreamSlots(direction);
             });
         }
     }
@@ -189,7 +189,7 @@ internal sealed class InMemoryConnection : ITransportConnection
                 return;
 
             // The close message is retransmitted only in response to further data from the peer, so it is lost during a partition.
-            var remote = Other;
+            var remote = RemoteSide;
             if (_network.TrySampleLatency(Transport.EndPoint.Address, Remote.EndPoint.Address, out var latency))
             {
                 _network.Actions.After(latency, () =>
@@ -226,7 +226,7 @@ internal sealed class InMemoryConnection : ITransportConnection
         lock (_network.Lock)
         {
             MarkClosed(new TransportCloseInfo(TransportCloseKind.Local, false, CloseCode.None, "the transport was aborted"));
-            Other.UpdateIdleTimer();
+            RemoteSide.UpdateIdleTimer();
         }
     }
 
@@ -238,7 +238,7 @@ internal sealed class InMemoryConnection : ITransportConnection
     {
         if (CloseInfo is not null)
             return;
-        var isPeerSilent = Other.CloseInfo is not null
+        var isPeerSilent = RemoteSide.CloseInfo is not null
             || _network.Links.IsBlocked(Remote.EndPoint.Address, Transport.EndPoint.Address);
         if (isPeerSilent == _isIdleTimerRunning)
             return;
@@ -254,7 +254,7 @@ internal sealed class InMemoryConnection : ITransportConnection
                     return;
                 MarkClosed(new TransportCloseInfo(TransportCloseKind.TimedOut, false, CloseCode.None,
                     "nothing was received from the peer"));
-                Other.UpdateIdleTimer();
+                RemoteSide.UpdateIdleTimer();
             }
         });
     }
@@ -266,7 +266,7 @@ internal sealed class InMemoryConnection : ITransportConnection
     internal void RespondAfterClose()
     {
         var (local, remote) = (Transport.EndPoint.Address, Remote.EndPoint.Address);
-        if (Other.CloseInfo is not null || _network.Find(Transport.EndPoint)?.LocalId != Transport.LocalId
+        if (RemoteSide.CloseInfo is not null || _network.Find(Transport.EndPoint)?.LocalId != Transport.LocalId
             || !_network.TrySampleLatency(local, remote, out var latency))
             return;
         var answer = CloseInfo is { Kind: TransportCloseKind.Application, IsRemote: false } localClose
@@ -279,7 +279,7 @@ internal sealed class InMemoryConnection : ITransportConnection
             lock (_network.Lock)
             {
                 if (!_network.Links.IsBlocked(local, remote))
-                    Other.MarkClosed(answer);
+                    RemoteSide.MarkClosed(answer);
             }
         });
     }
@@ -323,11 +323,11 @@ internal sealed class InMemoryConnection : ITransportConnection
     private InMemoryStream Open(TransportStreamDirection direction)
     {
         var stream = new InMemoryStream(_network, this, _nextStream, direction, isLocal: true);
-        var remote = new InMemoryStream(_network, Other, _nextStream, direction, isLocal: false) { Other = stream };
-        stream.Other = remote;
+        var remote = new InMemoryStream(_network, RemoteSide, _nextStream, direction, isLocal: false) { RemoteSide = stream };
+        stream.RemoteSide = remote;
         _nextStream += 2;
         _streams.Add(stream);
-        Other._streams.Add(remote);
+        RemoteSide._streams.Add(remote);
         return stream;
     }
 

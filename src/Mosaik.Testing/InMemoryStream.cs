@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Testing;
 
-/// <summary>One side of an in-memory stream. Data written here is delivered to <see cref="Other"/>.</summary>
+/// <summary>One side of an in-memory stream. Data written here is delivered to <see cref="RemoteSide"/>.</summary>
 /// <remarks>
 /// Both sides are created together, but the peer can accept the stream only after its first message arrives. A chunk is added to the
 /// receiver's queue when it is sent and marked when it arrives, so reordered chunks are still read in order. All state is guarded by the
@@ -72,7 +72,7 @@ internal sealed class InMemoryStream : ITransportStream
     internal bool IsLocal { get; }
 
     /// <summary>The peer's side of this stream.</summary>
-    internal InMemoryStream Other { get; set; } = null!; // set by the connection right after it creates both sides
+    internal InMemoryStream RemoteSide { get; set; } = null!; // set by the connection right after it creates both sides
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))] // called for every message, and awaited only once
     public async ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken = default)
@@ -145,7 +145,7 @@ internal sealed class InMemoryStream : ITransportStream
             if (_sendEnded || _sendError is not null || _connection.CloseInfo is not null)
                 return;
             FailSending(new TransportException(TransportErrorKind.StreamEnded, "The stream was reset locally."));
-            _network.Deliver(_connection, () => Other.OnReset(code));
+            _network.Deliver(_connection, () => RemoteSide.OnReset(code));
         }
     }
 
@@ -158,7 +158,7 @@ internal sealed class InMemoryStream : ITransportStream
             _receiveError = new TransportException(TransportErrorKind.StreamEnded,
                 "Reading from the stream was stopped locally.");
             _readable?.Set();
-            _network.Deliver(_connection, () => Other.OnStopped(code));
+            _network.Deliver(_connection, () => RemoteSide.OnStopped(code));
             EndReceiving();
         }
     }
@@ -243,12 +243,12 @@ internal sealed class InMemoryStream : ITransportStream
     private void GrantCredit(int consumed)
     {
         _consumed += consumed;
-        var isSenderBlocked = Other._credit == 0 && Other._unsent.Count > 0;
+        var isSenderBlocked = RemoteSide._credit == 0 && RemoteSide._unsent.Count > 0;
         if (_consumed < _network.StreamWindow / (isSenderBlocked ? 8 : 2) || _connection.CloseInfo is not null)
             return;
         var credit = _consumed;
         _consumed = 0;
-        _network.Deliver(_connection, () => Other.OnCredit(credit));
+        _network.Deliver(_connection, () => RemoteSide.OnCredit(credit));
     }
 
     /// <summary>Sends as many chunks as the flow control window allows.</summary>
@@ -284,7 +284,7 @@ internal sealed class InMemoryStream : ITransportStream
 
     private void Send(StreamChunk chunk)
     {
-        Other._chunks.Enqueue(chunk);
+        RemoteSide._chunks.Enqueue(chunk);
         _network.Deliver(chunk);
     }
 
@@ -444,7 +444,7 @@ internal sealed class InMemoryStream : ITransportStream
             if (HasArrived)
                 sender.OnAcknowledged(this);
             else
-                sender.Other.OnArrived(this);
+                sender.RemoteSide.OnArrived(this);
         }
     }
 }

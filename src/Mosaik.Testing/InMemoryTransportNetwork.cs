@@ -158,8 +158,8 @@ public sealed class InMemoryTransportNetwork : IDisposable
         _random.Fill(secret);
         var client = new InMemoryConnection(this, dialler, acceptor, ++_connectionIds, alpn, true, secret);
         var server = new InMemoryConnection(this, acceptor, dialler, ++_connectionIds, alpn, false, secret);
-        client.Other = server;
-        server.Other = client;
+        client.RemoteSide = server;
+        server.RemoteSide = client;
         client.NetworkListNode = _connections.AddLast(client);
         server.NetworkListNode = _connections.AddLast(server);
         client.TransportListNode = dialler.Connections.AddLast(client);

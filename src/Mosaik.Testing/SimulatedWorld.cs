@@ -74,7 +74,7 @@ public sealed class SimulatedWorld : IDisposable
     {
         await previousStart.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         var random = _random.Stream($"node/{_nodes.Count}");
-        var clock = ClockOf(options.TimeProvider);
+        var clock = SelectClock(options.TimeProvider);
         var seedNode = _nodes.Where(node => node.NetworkId == network && !_crashed.Contains(node) && !node.Local.Termination.IsCancellationRequested)
             .OrderBy(node => Links.IsIsolated(HostOf(node)))
             .ThenBy(_nodesWithCustomClock.Contains) // a seed node with a skewed clock may reject all peers
@@ -106,7 +106,7 @@ public sealed class SimulatedWorld : IDisposable
         return node;
     }
 
-    private TimeProvider ClockOf(TimeProvider? customClock) =>
+    private TimeProvider SelectClock(TimeProvider? customClock) =>
         customClock is not null && customClock != Time && (customClock.GetTimestamp(), customClock.TimestampFrequency) == (Time.GetTimestamp(), Time.TimestampFrequency)
             ? new HostClock(Time, customClock)
             : Time;

@@ -28,7 +28,7 @@ public sealed class IdentityProvider : IAsyncDisposable
         (_fetcher, Issuer, _keys, _options) = (fetcher, issuer, keys, options);
         _logger = options.LoggerFactory is { } loggers ? new GuardedLogger(loggers.CreateLogger("Mosaik.Tickets")) : NullLogger.Instance;
         _refreshRequested = new Signal(timeProvider: options.TimeProvider);
-        _loop = TaskScheduler.Default.StartForApplication(RunAsync);
+        _loop = TaskScheduler.Default.StartApplicationCode(RunAsync);
     }
 
     /// <summary>The value of the <c>iss</c> claim in the provider's tokens.</summary>

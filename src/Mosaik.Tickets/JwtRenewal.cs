@@ -29,7 +29,7 @@ public sealed class JwtRenewal : IAsyncDisposable
     {
         (_network, _node, _getToken) = (network, network.Local.Links, getToken);
         _stop = CancellationTokenSource.CreateLinkedTokenSource(network.Local.Termination);
-        _loop = _node.Scheduler.StartForApplication(() => RunAsync(ticket, expiration));
+        _loop = _node.Scheduler.StartApplicationCode(() => RunAsync(ticket, expiration));
     }
 
     /// <summary>Publishes a node's first token, and renews it until the result is disposed or the node stops.</summary>

@@ -16,7 +16,7 @@ internal sealed class DashboardEndpoints(string? key)
 
     private readonly DashboardGuard _guard = new();
     private readonly DashboardPage _page = new(typeof(DashboardEndpoints).Assembly);
-    private int _open;
+    private int _openStreams;
 
     public static async Task WriteStateAsync(HttpContext context, SharedWatcher shared)
     {
@@ -61,7 +61,7 @@ internal sealed class DashboardEndpoints(string? key)
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         try
         {
-            if (Interlocked.Increment(ref _open) > DashboardPage.MaxOpen)
+            if (Interlocked.Increment(ref _openStreams) > DashboardPage.MaxOpen)
             {
                 await RefuseAsync(context, StatusCodes.Status503ServiceUnavailable, "Too many dashboards are open. Close one and try again.").ConfigureAwait(false);
                 return;
@@ -83,7 +83,7 @@ internal sealed class DashboardEndpoints(string? key)
         }
         finally
         {
-            Interlocked.Decrement(ref _open);
+            Interlocked.Decrement(ref _openStreams);
         }
     }
 

@@ -27,12 +27,12 @@ internal static class ContinuationChain
     /// <summary>Runs a continuation and its successors.</summary>
     public static void Run(IPoolWork work)
     {
-        var left = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be application code, which StandbyThread must not run
+        var remaining = StandbyThread.IsCurrent ? 0 : MaxSuccessors; // a successor may be application code, which StandbyThread must not run
         try
         {
             for (var next = work; next is not null; (next, Next) = (Next, null))
             {
-                AcceptsSuccessor = left-- > 0;
+                AcceptsSuccessor = remaining-- > 0;
                 next.Run();
             }
         }

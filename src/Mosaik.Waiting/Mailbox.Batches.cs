@@ -8,10 +8,10 @@ public sealed partial class Mailbox<T>
 
     /// <summary>Posts items in order until the mailbox is full, and returns the number of items posted.</summary>
     /// <param name="items">The items.</param>
-    /// <param name="isLast">
+    /// <param name="willAwait">
     /// Whether the caller is about to await. If so, a waiting reader may resume on the caller's thread; see <see cref="TryPostLast"/>.
     /// </param>
-    internal int PostMany(ReadOnlySpan<T> items, bool isLast)
+    internal int PostMany(ReadOnlySpan<T> items, bool willAwait)
     {
         PendingRead woken;
         var posted = 1;
@@ -24,7 +24,7 @@ public sealed partial class Mailbox<T>
                 Store(items[posted++]);
         }
 
-        if (!isLast)
+        if (!willAwait)
             Wake(woken, items[0]);
         else if (woken == PendingRead.ForItem)
             _item.SucceedNext(items[0]);

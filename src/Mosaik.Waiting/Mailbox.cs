@@ -88,7 +88,7 @@ public sealed partial class Mailbox<T>
     /// <summary>Posts an item if the mailbox has free capacity.</summary>
     /// <param name="item">The item.</param>
     /// <returns>False if the mailbox is full or completed, or if other writers are waiting.</returns>
-    public bool TryPost(T item) => PostMany([item], isLast: false) == 1;
+    public bool TryPost(T item) => PostMany([item], willAwait: false) == 1;
 
     /// <summary>
     /// Posts an item like <see cref="TryPost"/>, but lets a waiting reader resume on the current thread when the caller next awaits. This
@@ -101,7 +101,7 @@ public sealed partial class Mailbox<T>
     /// </remarks>
     /// <param name="item">The item.</param>
     /// <returns>False if the mailbox is full or completed, or if other writers are waiting.</returns>
-    public bool TryPostLast(T item) => PostMany([item], isLast: true) == 1;
+    public bool TryPostLast(T item) => PostMany([item], willAwait: true) == 1;
 
     /// <summary>
     /// Posts an item even if that exceeds the capacity. Use this method if the caller cannot wait and enforces its own limit on queued

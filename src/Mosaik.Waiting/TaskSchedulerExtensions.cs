@@ -30,7 +30,7 @@ public static class TaskSchedulerExtensions
     public static Task Start(this TaskScheduler scheduler, Func<Task> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        return Launch(ForNodeWork(scheduler), IsForApplication(scheduler) ? () => RunThenLeaveStandbyAsync(body) : body).Unwrap();
+        return Launch(GetNodeWorkScheduler(scheduler), MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body).Unwrap();
     }
 
     /// <summary>Starts an async method on a scheduler and returns the method's result. Otherwise the same as the non-generic overload.</summary>
@@ -41,7 +41,7 @@ public static class TaskSchedulerExtensions
     public static Task<T> Start<T>(this TaskScheduler scheduler, Func<Task<T>> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        return Launch(ForNodeWork(scheduler), IsForApplication(scheduler) ? () => RunThenLeaveStandbyAsync(body) : body).Unwrap();
+        return Launch(GetNodeWorkScheduler(scheduler), MustCompleteOnThreadPool(scheduler) ? () => RunAndCompleteOnThreadPoolAsync(body) : body).Unwrap();
     }
 
     /// <summary>
@@ -53,24 +53,24 @@ public static class TaskSchedulerExtensions
     public static void Post(this TaskScheduler scheduler, Func<Task> body)
     {
         ArgumentNullException.ThrowIfNull(scheduler);
-        _ = Launch(ForNodeWork(scheduler), body);
+        _ = Launch(GetNodeWorkScheduler(scheduler), body);
     }
 
     /// <summary>
     /// Starts an async method that runs application code. The method never moves to the standby thread, so thread pool starvation delays
     /// it.
     /// </summary>
-    internal static Task StartForApplication(this TaskScheduler scheduler, Func<Task> body) => Launch(scheduler, body).Unwrap();
+    internal static Task StartApplicationCode(this TaskScheduler scheduler, Func<Task> body) => Launch(scheduler, body).Unwrap();
 
-    private static TaskScheduler ForNodeWork(TaskScheduler scheduler) => scheduler == TaskScheduler.Default ? NodeScheduler.Instance : scheduler;
+    private static TaskScheduler GetNodeWorkScheduler(TaskScheduler scheduler) => scheduler == TaskScheduler.Default ? NodeScheduler.Instance : scheduler;
 
     /// <summary>
     /// Whether the task must not complete on the standby thread. This is the case if the caller is application code, because the caller's
     /// continuation runs on the thread that completes the task.
     /// </summary>
-    private static bool IsForApplication(TaskScheduler scheduler) => scheduler == TaskScheduler.Default && !NodeWork.IsCurrent;
+    private static bool MustCompleteOnThreadPool(TaskScheduler scheduler) => scheduler == TaskScheduler.Default && !NodeWork.IsCurrent;
 
-    private static async Task RunThenLeaveStandbyAsync(Func<Task> body)
+    private static async Task RunAndCompleteOnThreadPoolAsync(Func<Task> body)
     {
         try
         {
@@ -78,11 +78,11 @@ public static class TaskSchedulerExtensions
         }
         finally
         {
-            await LeaveStandby();
+            await YieldIfOnStandbyThread();
         }
     }
 
-    private static async Task<T> RunThenLeaveStandbyAsync<T>(Func<Task<T>> body)
+    private static async Task<T> RunAndCompleteOnThreadPoolAsync<T>(Func<Task<T>> body)
     {
         try
         {
@@ -90,11 +90,11 @@ public static class TaskSchedulerExtensions
         }
         finally
         {
-            await LeaveStandby();
+            await YieldIfOnStandbyThread();
         }
     }
 
-    private static ConfiguredTaskAwaitable LeaveStandby() =>
+    private static ConfiguredTaskAwaitable YieldIfOnStandbyThread() =>
         Task.CompletedTask.ConfigureAwait(StandbyThread.IsCurrent ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
     private static Task<T> Launch<T>(TaskScheduler scheduler, Func<T> body)

@@ -108,7 +108,7 @@ public sealed partial class Network
         };
         var driver = new DiscoveryDriver(Local, options, _options.Random, meter, logger, gossip);
         _discovery = new NetworkDiscovery(driver);
-        ExpectUnconfiguredPeers(driver.Contacts);
+        ExpectUnconfiguredPeers(driver.InitialSync);
         driver.Seeds.IsSearching = _options.Mdns || _options.DhtNodes.Count > 0;
         driver.Seeds.IsPortClosed = _options.PortProbe ?? (HasSockets ? static (at, end) => ClosedPortProbe.IsClosedAsync(at, static () => true, end) : null);
         foreach (var name in DnsSeeds)
@@ -120,18 +120,18 @@ public sealed partial class Network
     /// Configures the initial sync to wait for peers that are not known in advance: peers found through DNS, mDNS or the DHT, and peers
     /// that know this node from an earlier run and may connect to it.
     /// </summary>
-    private void ExpectUnconfiguredPeers(InitialSyncTracker contacts)
+    private void ExpectUnconfiguredPeers(InitialSyncTracker initialSync)
     {
-        contacts.LooksForPeers = _options.Mdns || _options.DhtNodes.Count > 0 || DnsSeeds.Any();
+        initialSync.LooksForPeers = _options.Mdns || _options.DhtNodes.Count > 0 || DnsSeeds.Any();
 
         // For mDNS, wait 2.5 s, because the first query is sent after 0.7 s and may be lost.
         if (_options.Mdns || _options.DhtNodes.Count > 0)
-            contacts.ExpectSearch(_options.DhtNodes.Count > 0 ? InitialSyncTracker.ResponseTimeout : TimeSpan.FromSeconds(2.5));
+            initialSync.ExpectSearch(_options.DhtNodes.Count > 0 ? InitialSyncTracker.ResponseTimeout : TimeSpan.FromSeconds(2.5));
         var hasStableId = _options.SecretKey is not null || _data is not null;
         var hasStableAddress = _options.BindAddresses.Any(static at => at.Port != 0) || _options.Relay.Urls.Count > 0
             || _options.TransportFactory is not null;
         if ((hasStableId && hasStableAddress) || DnsSeeds.Any())
-            contacts.ExpectInboundPeers();
+            initialSync.ExpectInboundPeers();
     }
 
     /// <summary>Creates the subsystems that search for peers through DNS, mDNS and the DHT, as configured.</summary>

@@ -27,8 +27,8 @@ public sealed partial class Network
             return new NodeReadiness(isReady: false, ["The node has stopped."], ["The node has stopped."]);
         var registry = Discovery.Driver.Readiness;
         var node = registry.GetContext();
-        var findings = registry.Components.Where(part => part.AffectsReadiness && isIncluded(part))
-            .Select(part => (Part: part, Verdict: part.Check(node)))
+        var findings = registry.Components.Where(component => component.AffectsReadiness && isIncluded(component))
+            .Select(component => (Part: component, Verdict: component.Check(node)))
             .Where(static finding => finding.Verdict.State != ComponentState.Ready)
             .OrderByDescending(static finding => finding.Verdict.State)
             .Select(static finding => (finding.Verdict.State, finding.Verdict.IsWaitingForPeers, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
@@ -49,12 +49,12 @@ public sealed partial class Network
     /// Returns the configuration faults that may explain why this node is not ready. Rejected incoming connections are excluded, because
     /// they could come from anyone and do not indicate a local problem.
     /// </summary>
-    private IEnumerable<string> CausesOf(ReadinessContext node, bool missesPeers)
+    private IEnumerable<string> CausesOf(ReadinessContext node, bool isWaitingForPeers)
     {
         var faults = Local.Faults.Current
             .Where(static fault => fault.Kind is not (ContactFaultKind.CallerRefused or ContactFaultKind.IdentityCopied or ContactFaultKind.NoAnswer))
             .DistinctBy(static fault => fault.Kind)
             .Select(static fault => fault.Describe());
-        return missesPeers && node is { HasQuorum: false, Problem: { } problem } ? faults.DefaultIfEmpty(problem) : faults;
+        return isWaitingForPeers && node is { HasQuorum: false, Problem: { } problem } ? faults.DefaultIfEmpty(problem) : faults;
     }
 }

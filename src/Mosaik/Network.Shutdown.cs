@@ -25,7 +25,7 @@ public sealed partial class Network
         {
             if (_stop is not null)
                 return false;
-            _stop = _options.Scheduler.StartForApplication(() => StopAsync(isGraceful, cause));
+            _stop = _options.Scheduler.StartApplicationCode(() => StopAsync(isGraceful, cause));
             return true;
         }
     }

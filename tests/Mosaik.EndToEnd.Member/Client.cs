@@ -13,7 +13,7 @@ internal sealed class Client(Group<string, string, IReadOnlyList<string>> group,
 
     private string _leader = "";
     private string _roster = "";
-    private bool _isWhole;
+    private bool _isCompleteAndDurable;
 
     // The leader may be lost just as a write completes.
     private string Leader => group.Leader?.ToString() ?? "none";
@@ -100,7 +100,7 @@ internal sealed class Client(Group<string, string, IReadOnlyList<string>> group,
         var roster = string.Join(' ', group.Voters.Select(voter => voter.PeerId.ToString()));
         if (roster != _roster)
             Console.WriteLine($"roster {_roster = roster}");
-        if (_isWhole != (group.When.RosterComplete().IsMet && group.IsDurable))
-            Console.WriteLine($"whole {_isWhole = !_isWhole}");
+        if (_isCompleteAndDurable != (group.When.RosterComplete().IsMet && group.IsDurable))
+            Console.WriteLine($"whole {_isCompleteAndDurable = !_isCompleteAndDurable}");
     }
 }

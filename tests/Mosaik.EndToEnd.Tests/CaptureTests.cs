@@ -9,10 +9,10 @@ namespace Mosaik.EndToEnd.Tests;
 /// <summary>An independent implementation reads our packets: tshark decrypts a capture with the key log.</summary>
 public sealed class CaptureTests
 {
-    private static readonly TimeSpan Deadline = BusyMachine.Patience;
+    private static readonly TimeSpan Deadline = BusyMachine.Timeout;
 
     [Fact]
-    public async Task Tshark_opens_every_packet_of_a_run()
+    public async Task Tshark_decrypts_every_packet_of_a_run()
     {
         Assert.SkipUnless(await CanCaptureAsync(), "tshark is not installed or may not capture on the loopback device");
         var folder = Directory.CreateTempSubdirectory("mosaik-capture-");

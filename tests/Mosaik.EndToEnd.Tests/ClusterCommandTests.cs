@@ -9,12 +9,12 @@ namespace Mosaik.EndToEnd.Tests;
 [Slow]
 public sealed class ClusterCommandTests : IAsyncDisposable
 {
-    private static readonly CollectionOptions Patient = new() { WriteTimeout = BusyMachine.Patience };
+    private static readonly CollectionOptions LongTimeout = new() { WriteTimeout = BusyMachine.Timeout };
 
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("mosaik-cluster-");
     private readonly List<Network> _nodes = [];
 
-    private string[] Through => ["--network", "e2e-cluster", "--listen", "127.0.0.1:0", "--peer", _nodes[0].Local.Address.ToString()];
+    private string[] ConnectArguments => ["--network", "e2e-cluster", "--listen", "127.0.0.1:0", "--peer", _nodes[0].Local.Address.ToString()];
 
     public async ValueTask DisposeAsync()
     {
@@ -40,7 +40,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         await RunAsync(4, "mosaik cluster recover", "status");
 
         // Only a process shows its log. The wait outlasts the 15 s after which an offline collection warns.
-        await using var rows = ToolProcess.Mosaik(["table", "export", "orders", "-", .. Through, "--wait", "17s"]);
+        await using var rows = ToolProcess.Mosaik(["table", "export", "orders", "-", .. ConnectArguments, "--wait", "17s"]);
         Assert.Equal(0, await rows.ExitAsync());
         Assert.DoesNotContain("is still offline", rows.Errors, StringComparison.Ordinal);
         Assert.Contains("the data may be stale. It is the copy on a", rows.Errors, StringComparison.Ordinal);
@@ -61,7 +61,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         List<Map<string, int>> maps = [];
         foreach (var name in (string[])["blue", "green"])
         {
-            maps.Add((await StartAsync(name, 1, hasDisks, [])).Collections.Map<string, int>("stock", Patient));
+            maps.Add((await StartAsync(name, 1, hasDisks, [])).Collections.Map<string, int>("stock", LongTimeout));
             await maps[^1].SetAsync(name, 1);
         }
 
@@ -92,7 +92,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
 
     private static async Task UntilAsync(Func<bool> condition)
     {
-        using var limit = new CancellationTokenSource(BusyMachine.Patience);
+        using var limit = new CancellationTokenSource(BusyMachine.Timeout);
         while (!condition())
             await Task.Delay(20, limit.Token);
     }
@@ -115,18 +115,18 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         var node = await StartAsync(name, 3, hasDisk: false, [.. _nodes.Take(1).Select(static first => first.Local.Address.ToString())]);
         node.Jobs.WorkQueue<int>("mail");
         node.Groups.Join(GroupKey.FromSecret("g"));
-        return (node.Collections.Table<string, int>("orders", Patient), node.Collections.PriorityQueue<int, string, Card>("cards", 10, Patient with { Secret = UniqueId.From("s") }));
+        return (node.Collections.Table<string, int>("orders", LongTimeout), node.Collections.PriorityQueue<int, string, Card>("cards", 10, LongTimeout with { Secret = UniqueId.From("s") }));
     }
 
     private async Task RunAsync(int exitCode, string text, params string[] words)
     {
-        var call = await ToolCall.RunAsync([.. words, .. Through, "--wait", "300s"]);
+        var call = await ToolCall.RunAsync([.. words, .. ConnectArguments, "--wait", "300s"]);
         Assert.True(call.ExitCode == exitCode && (call.Output + call.Errors).Contains(text, StringComparison.Ordinal), call.ToString());
     }
 
     private async Task AnswerAsync(string answer, int exitCode, string text)
     {
-        await using var tool = ToolProcess.Mosaik(["cluster", "recover", .. Through, "--wait", "300s"]);
+        await using var tool = ToolProcess.Mosaik(["cluster", "recover", .. ConnectArguments, "--wait", "300s"]);
         await tool.WriteLineAsync(answer);
         Assert.True(await tool.ExitAsync() == exitCode && tool.Errors.Contains(text, StringComparison.Ordinal), tool.Output + tool.Errors);
     }

@@ -13,7 +13,7 @@ public sealed class CollectionDataTests : IAsyncLifetime
     private const string AnnJson = """{"Name":"Änn \"A\"","Tier":"Gold","Points":7,"Email":null}""";
 
     private static readonly Customer Ann = new("Änn \"A\"", Tier.Gold, 7);
-    private static readonly CollectionOptions Quorum = new() { Safety = Safety.Majority(1), WriteTimeout = BusyMachine.Patience };
+    private static readonly CollectionOptions Quorum = new() { Safety = Safety.Majority(1), WriteTimeout = BusyMachine.Timeout };
 
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("mosaik-data-");
     private Network? _node;
@@ -26,7 +26,7 @@ public sealed class CollectionDataTests : IAsyncLifetime
 
     private Network Node => _node!;
 
-    private string[] Through => ["--network", "e2e-data", "--listen", "127.0.0.1:0", "--wait", "300s", "--peer", Node.Local.Address.ToString()];
+    private string[] ConnectArguments => ["--network", "e2e-data", "--listen", "127.0.0.1:0", "--wait", "300s", "--peer", Node.Local.Address.ToString()];
 
     public async ValueTask InitializeAsync() => _node = await StartAsync("data");
 
@@ -103,7 +103,7 @@ public sealed class CollectionDataTests : IAsyncLifetime
         await source.SetManyAsync(Enumerable.Range(0, 3000).Select(static i => KeyValuePair.Create(new Place("x", i), Ann with { Email = new('e', i) })));
         await source.UpdateAsync(new("x", 1), static ann => ann! with { Points = 8 });
         await source.RemoveAsync(new("x", 2));
-        await target.When.Online().WaitAsync(BusyMachine.Patience);
+        await target.When.Online().WaitAsync(BusyMachine.Timeout);
 
         Assert.Equal("exported 2999 items", (await SucceedAsync("map", "export", "source", PathOf("live"))).Errors);
         Assert.Equal("imported 2999 items", (await SucceedAsync("map", "import", "target", PathOf("live"))).Errors);
@@ -146,7 +146,7 @@ public sealed class CollectionDataTests : IAsyncLifetime
             "once" => Node.Collections.Once<DateOnly>("items"),
             _ => Node.Collections.PriorityQueue<int, string, Tier>("items"),
         };
-        await collection.When.Online().WaitAsync(BusyMachine.Patience);
+        await collection.When.Online().WaitAsync(BusyMachine.Timeout);
         var content = lines.Replace('|', '\n') + "\n";
         await File.WriteAllTextAsync(PathOf("in"), content);
         await SucceedAsync(kind, "import", "items", PathOf("in"));
@@ -172,7 +172,7 @@ public sealed class CollectionDataTests : IAsyncLifetime
     public async Task Import_accepts_files_as_editors_save_them_and_imports_nothing_of_a_bad_one()
     {
         var map = Node.Collections.Map<string, Customer>("customers", Quorum);
-        await map.When.Online().WaitAsync(BusyMachine.Patience);
+        await map.When.Online().WaitAsync(BusyMachine.Timeout);
         var good = $"\r\n{{\"key\":\"ä\",\"value\":{AnnJson}}}\r\n \t\r\n";
         (byte[] Line, string Problem)[] bad =
         [
@@ -209,7 +209,7 @@ public sealed class CollectionDataTests : IAsyncLifetime
     {
         var map = Node.Collections.Map<Place, int>("stock", Quorum);
         await map.SetAsync(new("a", 1), 1);
-        Assert.Equal(1, (await ToolCall.RunAsync(["map", "set", "stock", "base64:/w==", "2", .. Through])).ExitCode);
+        Assert.Equal(1, (await ToolCall.RunAsync(["map", "set", "stock", "base64:/w==", "2", .. ConnectArguments])).ExitCode);
         await map.SetAsync(new("a", 2), 2);
         Assert.Equal(2, map.Count);
     }
@@ -218,8 +218,8 @@ public sealed class CollectionDataTests : IAsyncLifetime
     public async Task Types_that_are_named_must_be_those_of_the_members()
     {
         await Node.Collections.Map<string, Customer>("customers", Quorum).SetAsync("ann", Ann);
-        using var patience = new CancellationTokenSource(BusyMachine.Patience);
-        string[] words = ["map", "set", "customers", "ann", "1", "--value", "u64", .. Through.Select(static word => word == "300s" ? "2s" : word)];
+        using var patience = new CancellationTokenSource(BusyMachine.Timeout);
+        string[] words = ["map", "set", "customers", "ann", "1", "--value", "u64", .. ConnectArguments.Select(static word => word == "300s" ? "2s" : word)];
         ToolCall call;
         do
         {
@@ -257,21 +257,21 @@ public sealed class CollectionDataTests : IAsyncLifetime
 
     private async Task<string> PrintAsync(params string[] words)
     {
-        await using var tool = ToolProcess.Mosaik([.. words, .. Through]);
+        await using var tool = ToolProcess.Mosaik([.. words, .. ConnectArguments]);
         Assert.True(await tool.ExitAsync() == 0, tool.Errors);
         return tool.Output;
     }
 
     private async Task<ToolCall> SucceedAsync(params string[] words)
     {
-        var call = await ToolCall.RunAsync([.. words, .. Through]);
+        var call = await ToolCall.RunAsync([.. words, .. ConnectArguments]);
         Assert.True(call.ExitCode == 0, call.Errors);
         return call;
     }
 
     private async Task FailAsync(string problem, params string[] words)
     {
-        var call = await ToolCall.RunAsync([.. words, .. Through]);
+        var call = await ToolCall.RunAsync([.. words, .. ConnectArguments]);
         Assert.Contains(problem, call.Errors, StringComparison.Ordinal);
         Assert.Equal(1, call.ExitCode);
     }

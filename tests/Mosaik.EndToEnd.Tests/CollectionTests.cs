@@ -12,18 +12,18 @@ public sealed class CollectionTests
         await SetAsync(kind, "a", "1", first); // now it is the leader, so the others join it instead of bootstrapping
         await using var second = Member(kind, await first.AddressAsync());
         await using var third = Member(kind, await first.AddressAsync(), await second.AddressAsync());
-        await SeeAsync($"+ {Row(kind, "a", "1")}", first, second, third);
+        await WaitForLineAsync($"+ {Row(kind, "a", "1")}", first, second, third);
         await SetAsync(kind, "b", "2", second);
-        await SeeAsync($"+ {Row(kind, "b", "2")}", first, second, third);
+        await WaitForLineAsync($"+ {Row(kind, "b", "2")}", first, second, third);
 
         first.Kill();
         await using var again = Member(kind, await second.AddressAsync(), await third.AddressAsync());
-        await SeeAsync($"+ {Row(kind, "a", "1")}", again);
-        await SeeAsync($"+ {Row(kind, "b", "2")}", again);
+        await WaitForLineAsync($"+ {Row(kind, "a", "1")}", again);
+        await WaitForLineAsync($"+ {Row(kind, "b", "2")}", again);
         await SetAsync(kind, "a", "3", again);
         await RunAsync(0, kind, "remove", "shared", "b", "--wait", "300s", "--peer", await third.AddressAsync());
-        await SeeAsync($"* {Row(kind, "a", "3")}", second, third, again);
-        await SeeAsync($"- {Row(kind, "b", "2")}", second, third, again);
+        await WaitForLineAsync($"* {Row(kind, "a", "3")}", second, third, again);
+        await WaitForLineAsync($"- {Row(kind, "b", "2")}", second, third, again);
         foreach (var member in (ToolProcess[])[second, third, again])
         {
             var dump = await RunAsync(0, kind, "dump", "shared", "--wait", "300s", "--peer", await member.AddressAsync());
@@ -52,7 +52,7 @@ public sealed class CollectionTests
     }
 
     [Fact]
-    public async Task A_value_is_exact_for_programs_and_one_line_for_people()
+    public async Task A_value_is_exact_in_get_and_json_and_sanitized_in_text_listings()
     {
         const string Value = "one\ttwo\n+ three\e[2J\u009b2Jä";
         await using var member = Member("map");
@@ -68,7 +68,7 @@ public sealed class CollectionTests
     }
 
     [Fact]
-    public async Task Who_comes_second_to_a_value_that_is_written_once_is_told()
+    public async Task Setting_a_once_value_to_a_different_value_prints_a_warning()
     {
         await using var member = Member("once");
         string[] through = ["--wait", "60s", "--peer", await member.AddressAsync()];
@@ -124,7 +124,7 @@ public sealed class CollectionTests
     private static async Task SetAsync(string kind, string key, string value, ToolProcess through) => await RunAsync(
         0, [kind, "set", "shared", .. Row(kind, key, value).Split('\t'), "--wait", "300s", "--peer", await through.AddressAsync()]);
 
-    private static async Task SeeAsync(string line, params ToolProcess[] members)
+    private static async Task WaitForLineAsync(string line, params ToolProcess[] members)
     {
         foreach (var member in members)
             await member.OutputAsync(text => text.Contains(line + "\n", StringComparison.Ordinal), line);

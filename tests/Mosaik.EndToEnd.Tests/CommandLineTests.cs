@@ -56,7 +56,7 @@ public sealed class CommandLineTests
     public static TheoryData<string> ReleasedOptions => [.. File.ReadLines(Repository.PathOf("tests", "compat", "options.txt"))];
 
     [Theory, MemberData(nameof(ReleasedOptions))]
-    public async Task Released_options_are_there(string line)
+    public async Task Released_options_still_exist(string line)
     {
         var (command, options) = line.Split(": ") is [var name, var all] ? (name, all.Split(' ')) : throw new FormatException(line);
         var tool = await ToolCall.RunAsync([.. command.Split(' '), "--help"]);
@@ -68,7 +68,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public async Task Help_shows_values_in_the_form_in_which_they_are_taken()
+    public async Task Help_shows_values_in_their_accepted_form()
     {
         var tool = await ToolCall.RunAsync("pub", "--help");
         Assert.Equal(0, tool.ExitCode);
@@ -94,7 +94,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public async Task An_option_without_its_value_does_not_tell_the_secret_of_a_bootstrap_node()
+    public async Task A_usage_error_does_not_reveal_the_secret_of_a_bootstrap_node()
     {
         var tool = await ToolCall.RunAsync(Bootstrap(("SECRET", "s3cret")), ["bootstrap", "--network-id"]);
         Assert.Equal(2, tool.ExitCode);
@@ -103,7 +103,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public async Task A_bootstrap_node_takes_every_option_from_the_environment_and_the_command_line_is_stronger()
+    public async Task A_bootstrap_node_reads_every_option_from_the_environment_and_the_command_line_overrides_it()
     {
         var peer = new string('0', 63) + "1";
         var id = await ToolCall.RunAsync("id", "--secret", "first");
@@ -130,7 +130,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public async Task Peers_of_a_network_where_nobody_is_fails_with_one_line()
+    public async Task Listing_the_peers_of_an_empty_network_fails_with_one_line()
     {
         var tool = await ToolCall.RunAsync("peers", "--network", "nobody here", "--wait", "300ms");
         Assert.Equal(1, tool.ExitCode);
@@ -150,7 +150,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public async Task A_wait_of_a_year_is_as_good_as_one_for_ever()
+    public async Task A_wait_of_a_year_is_accepted()
     {
         await using var node = ToolProcess.Mosaik("bootstrap", "--network", "e2e-year", "--listen", "127.0.0.1:0");
         await using var peers = ToolProcess.Mosaik(
@@ -159,7 +159,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public async Task A_wrong_id_is_told()
+    public async Task A_wrong_peer_id_is_reported()
     {
         await using var node = ToolProcess.Mosaik("bootstrap", "--network", "e2e-wrong", "--listen", "127.0.0.1:0");
         var (id, address) = await node.AddressAsync() is var text && text.Split('@') is [var own, var end] ? (own, end) : default;

@@ -11,7 +11,7 @@ public sealed class DhtCommandTests
 {
     [Theory]
     [InlineData("shared", "/12 peers"), InlineData("slots", "/16 slots occupied")]
-    public async Task It_lists_who_is_in_the_dht_and_whether_they_answer(string scheme, string places)
+    public async Task It_lists_the_nodes_in_the_dht_and_their_health(string scheme, string places)
     {
         await using var server = OpenServer();
         var dht = server.LocalEndPoint.ToString();
@@ -36,7 +36,7 @@ public sealed class DhtCommandTests
     }
 
     [Fact]
-    public async Task A_node_behind_a_relay_answers_who_names_the_relay()
+    public async Task A_node_behind_a_relay_is_healthy_only_if_the_relay_is_specified()
     {
         await using var server = OpenServer();
         var dht = server.LocalEndPoint.ToString();
@@ -79,7 +79,7 @@ public sealed class DhtCommandTests
     private static async Task<string> ListAsync(string dht, string scheme, string[] texts, params string[] more)
     {
         var last = "";
-        for (var patience = DateTime.UtcNow + BusyMachine.Patience; DateTime.UtcNow < patience; await Task.Delay(500))
+        for (var patience = DateTime.UtcNow + BusyMachine.Timeout; DateTime.UtcNow < patience; await Task.Delay(500))
         {
             await using var list = ToolProcess.Mosaik(["dht", "--network", "e2e-dht", "--dht", dht, "--scheme", scheme, .. more]);
             var code = await list.ExitAsync();

@@ -16,7 +16,7 @@ public sealed class DiscoveryTests
     private static readonly Dictionary<string, string> ShortLived = new(StringComparer.Ordinal) { ["DOTNET_TieredPGO"] = "0" };
 
     [Fact]
-    public async Task Twelve_processes_find_each_other_and_notice_who_goes_and_who_comes_back()
+    public async Task Twelve_processes_discover_each_other_and_detect_departures_and_restarts()
     {
         var bootstrap = Bootstrap("127.0.0.1:0");
         var nodes = new List<ToolProcess>();
@@ -30,19 +30,19 @@ public sealed class DiscoveryTests
             foreach (var node in nodes)
                 ids[node] = IdOf(await node.AddressAsync());
 
-            await AllListAllAsync(nodes, ids);
+            await WaitForAllListedAsync(nodes, ids);
             foreach (var node in nodes)
                 await bootstrap.ErrorsContainAsync($"Discovered {ids[node][..10]}");
 
             // After a crash, every node removes the peer when its peer entry expires.
             var victim = Take(nodes, 3, gone);
             victim.Kill();
-            await NobodyListsAsync(nodes, ids, victim);
+            await WaitForRemovalAsync(nodes, ids, victim);
 
             // A graceful shutdown is announced, and the peer that crashed earlier does not block it.
             var leaver = Take(nodes, 5, gone);
             leaver.Interrupt();
-            await NobodyListsAsync(nodes, ids, leaver);
+            await WaitForRemovalAsync(nodes, ids, leaver);
             Assert.Equal(0, await leaver.ExitAsync());
 
             // The first node comes back with the same key and address; nobody else is restarted.
@@ -62,7 +62,7 @@ public sealed class DiscoveryTests
                 await bootstrap.ErrorsContainAsync($"Discovered {ids[nodes[i]][..10]}");
             }
 
-            await AllListAllAsync(nodes, ids);
+            await WaitForAllListedAsync(nodes, ids);
         }
         finally
         {
@@ -117,7 +117,7 @@ public sealed class DiscoveryTests
         return node;
     }
 
-    private static async Task AllListAllAsync(List<ToolProcess> nodes, Dictionary<ToolProcess, string> ids)
+    private static async Task WaitForAllListedAsync(List<ToolProcess> nodes, Dictionary<ToolProcess, string> ids)
     {
         foreach (var node in nodes)
         {
@@ -126,7 +126,7 @@ public sealed class DiscoveryTests
         }
     }
 
-    private static async Task NobodyListsAsync(List<ToolProcess> nodes, Dictionary<ToolProcess, string> ids, ToolProcess gone)
+    private static async Task WaitForRemovalAsync(List<ToolProcess> nodes, Dictionary<ToolProcess, string> ids, ToolProcess gone)
     {
         ids.Remove(gone, out var id);
         foreach (var node in nodes)

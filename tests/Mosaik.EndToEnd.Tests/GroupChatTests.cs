@@ -15,48 +15,48 @@ public sealed class GroupChatTests
     private const string MessagesGroup = "a17f4d65cb498fb4062e9f6c9cc28c82a66980b45b6ae386f1d2e79b9a1a9931";
 
     [Fact]
-    public async Task Two_halves_of_a_room_become_one_in_which_everybody_is_listed()
+    public async Task Two_separate_rooms_merge_and_list_every_user()
     {
-        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        using var timeout = new CancellationTokenSource(BusyMachine.Timeout);
 
         // Ann and Bob start at the same time without knowing each other, so each creates a separate room.
         await using var ann = ToolProcess.Sample("GroupChat", "-n", "ann");
         await using var bob = ToolProcess.Sample("GroupChat", "-n", "bob", "-c", "36");
-        await SaysAsync(ann, "* here: ann");
-        await SaysAsync(bob, "* here: bob");
+        await WaitForLineAsync(ann, "* here: ann");
+        await WaitForLineAsync(bob, "* here: bob");
 
         // The test joins Ann's room as Dora. The group ids must match those of the Rust sample.
-        await using var network = await MeetAsync(ann);
+        await using var network = await ConnectToAsync(ann);
         await using var users = network.Collections.Map<string, UserInfo>("mosaik.example.group-chat.users");
         await using var messages = network.Collections.Vec<Message>("mosaik.example.group-chat.messages");
         Assert.Equal((UsersGroup, MessagesGroup), (users.GroupId.ToString(), messages.GroupId.ToString()));
-        await HasAsync(users, AddressOf(ann).Id, new UserInfo("ann", 32), patience.Token);
+        await WaitForUserAsync(users, AddressOf(ann).Id, new UserInfo("ann", 32), timeout.Token);
         foreach (var color in (byte[])[31, 32, 33])
-            await EnterAsync(users, network.Local.Id, new UserInfo("dora", color));
-        await SaysAsync(ann, "* dora joined");
+            await AddUserAsync(users, network.Local.Id, new UserInfo("dora", color));
+        await WaitForLineAsync(ann, "* dora joined");
         await ann.WriteLineAsync("a line with\a a bell");
-        await SaysAsync(ann, "ann: a line with  a bell");
+        await WaitForLineAsync(ann, "ann: a line with  a bell");
 
         // Another node connects Ann and Bob. Bob's user entry is lost when the two rooms merge, and he adds it again.
-        await using var host = await MeetAsync(ann, bob);
-        await HasAsync(users, AddressOf(bob).Id, new UserInfo("bob", 36), patience.Token);
-        await SaysAsync(ann, "* bob joined");
-        await SaysAsync(bob, "* dora joined");
-        await SaysAsync(bob, "ann: a line with  a bell");
+        await using var host = await ConnectToAsync(ann, bob);
+        await WaitForUserAsync(users, AddressOf(bob).Id, new UserInfo("bob", 36), timeout.Token);
+        await WaitForLineAsync(ann, "* bob joined");
+        await WaitForLineAsync(bob, "* dora joined");
+        await WaitForLineAsync(bob, "ann: a line with  a bell");
 
         // Carl joins late, receives the history, and leaves gracefully.
         await using var carl = ToolProcess.Sample(
             "GroupChat", "--nickname", "carl", "--metrics", "127.0.0.1:0", "--peer", AddressOf(bob).ToString());
-        await SaysAsync(carl, "ann: a line with  a bell");
-        await SaysAsync(ann, "* carl joined");
+        await WaitForLineAsync(carl, "ann: a line with  a bell");
+        await WaitForLineAsync(ann, "* carl joined");
         carl.Interrupt();
         Assert.True(await carl.ExitAsync() == 0, carl.Errors);
-        await SaysAsync(ann, "* carl left");
+        await WaitForLineAsync(ann, "* carl left");
         await bob.FeedTextAsync("bye\n");
         Assert.True(await bob.ExitAsync() == 0, bob.Errors);
-        await SaysAsync(ann, "bob: bye");
-        await SaysAsync(ann, "* bob left");
-        await foreach (var update in messages.WatchAsync(patience.Token))
+        await WaitForLineAsync(ann, "bob: bye");
+        await WaitForLineAsync(ann, "* bob left");
+        await foreach (var update in messages.WatchAsync(timeout.Token))
         {
             if (update.Snapshot.Count == 2)
                 break;
@@ -66,7 +66,7 @@ public sealed class GroupChatTests
     }
 
     /// <summary>Adds a user, and retries if a busy machine causes a leader election.</summary>
-    private static async Task EnterAsync(Map<string, UserInfo> users, PeerId id, UserInfo user)
+    private static async Task AddUserAsync(Map<string, UserInfo> users, PeerId id, UserInfo user)
     {
         while (true)
         {
@@ -83,9 +83,9 @@ public sealed class GroupChatTests
         }
     }
 
-    private static async Task HasAsync(Map<string, UserInfo> users, PeerId id, UserInfo user, CancellationToken patience)
+    private static async Task WaitForUserAsync(Map<string, UserInfo> users, PeerId id, UserInfo user, CancellationToken timeout)
     {
-        await foreach (var update in users.WatchAsync(patience))
+        await foreach (var update in users.WatchAsync(timeout))
         {
             if (update.Snapshot.TryGetValue(id.ToString(), out var found) && found == user)
                 return;
@@ -93,10 +93,10 @@ public sealed class GroupChatTests
     }
 
     /// <summary>Starts a node with these processes as its seed nodes.</summary>
-    private static ValueTask<Network> MeetAsync(params ToolProcess[] chats) => Network.StartAsync(
+    private static ValueTask<Network> ConnectToAsync(params ToolProcess[] chats) => Network.StartAsync(
         Lobby, new NetworkOptions { Discovery = new DiscoveryOptions { BootstrapPeers = [.. chats.Select(AddressOf)] } });
 
-    private static Task SaysAsync(ToolProcess process, string line) =>
+    private static Task WaitForLineAsync(ToolProcess process, string line) =>
         process.OutputAsync(output => output.Split('\n').Contains(line), $"'{line}'");
 
     private static EndpointAddress AddressOf(ToolProcess chat) =>

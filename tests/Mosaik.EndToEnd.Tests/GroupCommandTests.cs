@@ -92,7 +92,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_lost_majority_is_named_and_one_member_or_a_backup_brings_the_group_back()
+    public async Task A_lost_quorum_is_reported_and_recovered_from_one_member_or_a_backup()
     {
         var (three, data) = (Safety.Majority(3), PathOf("a"));
         var maps = await StartAsync(three, "a", "b", "c");
@@ -143,7 +143,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Looking_changes_nothing_and_what_is_damaged_or_foreign_is_refused()
+    public async Task Inspection_changes_nothing_and_corrupted_or_foreign_data_is_rejected()
     {
         var (data, backup, bad, fresh) = (PathOf("a"), PathOf("backup"), PathOf("bad"), PathOf("fresh"));
         await SucceedAsync(
@@ -190,7 +190,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
         var segment = Assert.Single(Directory.GetFiles(folder, "*.log"));
         var whole = await File.ReadAllBytesAsync(segment);
         var torn = Flipped(whole, (2 * Block) + 20);
-        using var overtaken = new Filling(torn, whole);
+        using var overtaken = new ChangingSegment(torn, whole);
         Assert.Equal([.. whole[..(2 * Block)], .. new byte[whole.Length - (2 * Block)]], FrozenFolder.CopyActiveSegment(new FrozenFile(overtaken.Bytes)).ReadAll());
         await File.WriteAllBytesAsync(segment, torn);
         Assert.Contains("corrupted: batch 2", await SucceedAsync("group", "list", "--data", data), StringComparison.Ordinal);
@@ -215,7 +215,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     [InlineData("group inspect x --data d --entries 9..3", "--entries must be")]
     [InlineData("bootstrap --data d", "--data requires --network-id")]
     [InlineData("map dump m -n n --safety majority:3:2", "fewer members than voters")]
-    public async Task Wrong_words_are_named(string line, string problem)
+    public async Task Invalid_arguments_are_reported(string line, string problem)
     {
         var call = await ToolCall.RunAsync(line.Split(' '));
         Assert.Equal(2, call.ExitCode);
@@ -252,7 +252,7 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     {
         while (true)
         {
-            await map.When.Online().WaitAsync().AsTask().WaitAsync(BusyMachine.Patience);
+            await map.When.Online().WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout);
             try
             {
                 return await map.SetAsync(key, value);
@@ -267,14 +267,14 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     /// <summary>Polls <c>mosaik group status</c> until the result is as expected.</summary>
     private async Task<ToolCall> StatusAsync(Predicate<ToolCall> isExpected, params string[] more)
     {
-        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        using var timeout = new CancellationTokenSource(BusyMachine.Timeout);
         while (true)
         {
             var call = await ToolCall.RunAsync(
                 ["group", "status", Name, "--network", "vaults", "--listen", "127.0.0.1:0", "--peer", _running[0].Local.Address.ToString(), .. more]);
             if (isExpected(call))
                 return call;
-            Assert.False(patience.IsCancellationRequested, call.ToString());
+            Assert.False(timeout.IsCancellationRequested, call.ToString());
         }
     }
 
@@ -308,13 +308,13 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     private sealed record Written(int Number, ulong Entry);
 
     /// <summary>A log segment whose writer fills a gap after the first read.</summary>
-    private sealed class Filling(byte[] first, byte[] later) : MemoryManager<byte>
+    private sealed class ChangingSegment(byte[] first, byte[] later) : MemoryManager<byte>
     {
-        private int _looks;
+        private int _reads;
 
         public Memory<byte> Bytes => CreateMemory(first.Length);
 
-        public override Span<byte> GetSpan() => _looks++ == 0 ? first : later;
+        public override Span<byte> GetSpan() => _reads++ == 0 ? first : later;
 
         public override MemoryHandle Pin(int elementIndex = 0) => throw new NotSupportedException();
 

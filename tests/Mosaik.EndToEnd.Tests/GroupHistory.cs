@@ -65,12 +65,12 @@ internal sealed class GroupHistory
         }
 
         operations.AddRange(_reads.Select(static r => (r.Count + 0.5, r.Start, r.End, $"a read of {r.Count}")));
-        AddDisorder(operations, violations);
+        AddOrderViolations(operations, violations);
         return violations;
     }
 
     /// <summary>Reports each operation that is ordered before an operation that had completed when it started.</summary>
-    private static void AddDisorder(List<(double Place, long Start, long End, string What)> operations, List<string> violations)
+    private static void AddOrderViolations(List<(double Place, long Start, long End, string What)> operations, List<string> violations)
     {
         var ended = operations.OrderBy(static o => o.End).ToList();
         var (next, furthest) = (0, (Place: 0.0, What: ""));

@@ -25,7 +25,7 @@ public sealed class GroupHistoryTests
     public void A_lost_write_is_found() => Assert.Equal(["c was acknowledged and is lost"], _history.Violations(["a", "b"]));
 
     [Fact]
-    public void A_write_before_one_that_had_ended_is_found() => Assert.Single(_history.Violations(["b", "a", "c"]));
+    public void A_write_ordered_before_an_earlier_completed_write_is_found() => Assert.Single(_history.Violations(["b", "a", "c"]));
 
     [Fact]
     public void A_write_executed_twice_is_found() => Assert.Single(_history.Violations(["a", "b", "c", "a"]));
@@ -63,7 +63,7 @@ public sealed class GroupHistoryTests
     }
 
     [Fact]
-    public void Reads_that_go_back_are_found()
+    public void Non_monotonic_reads_are_found()
     {
         _history.Read(3, 4, 5);
         _history.Read(2, 6, 7);

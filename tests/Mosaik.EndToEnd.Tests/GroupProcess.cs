@@ -36,10 +36,10 @@ internal sealed partial class GroupProcess : IAsyncDisposable
     public string Leader { get; set; } = "none";
 
     /// <summary>The voters as it knows them.</summary>
-    public IReadOnlyList<string> Roster { get; set; } = [];
+    public IReadOnlyList<string> Voters { get; set; } = [];
 
     /// <summary>Whether all voters are present, each with a data directory.</summary>
-    public bool IsWhole { get; set; }
+    public bool IsCompleteAndDurable { get; set; }
 
     /// <summary>The storage problem that terminated the group, if any.</summary>
     public string? Problem { get; set; }
@@ -55,16 +55,16 @@ internal sealed partial class GroupProcess : IAsyncDisposable
     /// <param name="network">The network name.</param>
     /// <param name="replicas">The number of replicas.</param>
     /// <param name="key">The seed of the node's identity key.</param>
-    /// <param name="contact">The address of a running replica, or null for the first replica.</param>
+    /// <param name="seedAddress">The address of a running replica, or null for the first replica.</param>
     /// <param name="data">Its data directory, if it has one.</param>
     public static GroupProcess Start(
-        Action<GroupProcess, string, string> onLine, string network, int replicas, string key, string? contact, string? data = null)
+        Action<GroupProcess, string, string> onLine, string network, int replicas, string key, string? seedAddress, string? data = null)
     {
         string[] arguments = [network, replicas.ToString(CultureInfo.InvariantCulture), key];
-        return new(key, contact is null ? arguments : [.. arguments, contact], data, onLine);
+        return new(key, seedAddress is null ? arguments : [.. arguments, seedAddress], data, onLine);
     }
 
-    public void Tell(string line)
+    public void SendLine(string line)
     {
         _process.StandardInput.WriteLine(line);
         _process.StandardInput.Flush();

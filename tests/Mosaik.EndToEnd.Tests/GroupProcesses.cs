@@ -6,7 +6,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// <summary>Starts and kills the replicas of one group, and records their output.</summary>
 internal sealed class GroupProcesses(string network, int replicas) : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = BusyMachine.Patience;
+    private static readonly TimeSpan WaitTimeout = BusyMachine.Timeout;
 
     private readonly Lock _lock = new();
     private readonly List<GroupProcess> _all = [];
@@ -14,7 +14,7 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     private readonly GroupHistory _history = new();
     private readonly List<(Func<bool> IsMet, TaskCompletionSource Met)> _waits = [];
     private string _lastLeader = "";
-    private Exception? _misread;
+    private Exception? _parseError;
 
     /// <summary>Maps a replica's key to its data directory. Null disables persistence.</summary>
     public Func<string, string>? DataOf { get; init; }
@@ -63,10 +63,10 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     }
 
     /// <summary>Waits until the running replicas are the voters and agree on a leader.</summary>
-    public Task CompleteAsync() => UntilAsync(IsComplete, "all running replicas to be the voters, with one leader");
+    public Task WaitForAllVotersAsync() => UntilAsync(IsComplete, "all running replicas to be the voters, with one leader");
 
     /// <summary>Waits until <paramref name="more"/> additional writes are acknowledged.</summary>
-    public Task WritesAsync(int more)
+    public Task WaitForWritesAsync(int more)
     {
         var enough = Acknowledged + more;
         return UntilAsync(() => _history.Acknowledged >= enough, $"{more} more writes");
@@ -102,7 +102,7 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     }
 
     /// <summary>Waits until the group has terminated on one replica, kills that replica, and returns its storage problem.</summary>
-    public async Task<string?> EndedAsync(string key)
+    public async Task<string?> WaitForStorageProblemAsync(string key)
     {
         var process = _running.Single(p => p.Key == key);
         await UntilAsync(() => process.Problem is not null, $"the end of the group in {key}");
@@ -119,20 +119,20 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
         {
             lock (_lock)
                 _running.Remove(process);
-            using var deadline = new CancellationTokenSource(Patience);
+            using var deadline = new CancellationTokenSource(WaitTimeout);
             Assert.Equal(0, await process.TerminateAsync(deadline.Token));
             await StartAsync(process.Key);
-            await CompleteAsync();
+            await WaitForAllVotersAsync();
         }
     }
 
     /// <summary>Stops the clients, reads the log from every replica, and checks the history.</summary>
     /// <returns>The violations, if any.</returns>
-    public async Task<IReadOnlyList<string>> StopAndJudgeAsync()
+    public async Task<IReadOnlyList<string>> StopAndCheckAsync()
     {
-        _running.ForEach(static p => p.Tell("stop"));
+        _running.ForEach(static p => p.SendLine("stop"));
         await UntilAsync(() => _running.TrueForAll(static p => p.IsStopped), "the clients to stop");
-        _running.ForEach(static p => p.Tell("all"));
+        _running.ForEach(static p => p.SendLine("all"));
         await UntilAsync(() => _running.TrueForAll(static p => p.All is not null), "all texts");
         var logs = _running.ConvertAll(static p => p.All!); // awaited above
         lock (_lock)
@@ -142,7 +142,7 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     /// <summary>Shuts the replicas down gracefully, and returns their exit codes.</summary>
     public async Task<int[]> LeaveAsync()
     {
-        using var deadline = new CancellationTokenSource(Patience);
+        using var deadline = new CancellationTokenSource(WaitTimeout);
         return await Task.WhenAll(_running.Select(p => p.LeaveAsync(deadline.Token)));
     }
 
@@ -155,8 +155,8 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
     private bool IsComplete()
     {
         var ids = _running.Select(static p => p.Id).ToHashSet();
-        return _running.TrueForAll(p => ids.SetEquals(p.Roster) && p.Leader == _running[0].Leader) && ids.Contains(_running[0].Leader)
-            && (DataOf is null || _running.TrueForAll(static p => p.IsWhole));
+        return _running.TrueForAll(p => ids.SetEquals(p.Voters) && p.Leader == _running[0].Leader) && ids.Contains(_running[0].Leader)
+            && (DataOf is null || _running.TrueForAll(static p => p.IsCompleteAndDurable));
     }
 
     private void OnLine(GroupProcess process, string word, string rest)
@@ -165,26 +165,26 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
         {
             try
             {
-                Take(process, word, rest);
+                ParseLine(process, word, rest);
             }
             catch (Exception error)
             {
                 // Keep reading. Otherwise the process would block on its full pipe, which would look like a hanging client call.
-                _misread ??= new InvalidDataException($"A replica told '{word} {rest}'.", error);
+                _parseError ??= new InvalidDataException($"A replica told '{word} {rest}'.", error);
             }
 
-            foreach (var wait in _waits.FindAll(w => _misread is not null || w.IsMet()))
+            foreach (var wait in _waits.FindAll(w => _parseError is not null || w.IsMet()))
             {
                 _waits.Remove(wait);
-                if (_misread is null)
+                if (_parseError is null)
                     wait.Met.TrySetResult();
                 else
-                    wait.Met.TrySetException(_misread);
+                    wait.Met.TrySetException(_parseError);
             }
         }
     }
 
-    private void Take(GroupProcess process, string word, string rest)
+    private void ParseLine(GroupProcess process, string word, string rest)
     {
         var words = rest.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         switch (word)
@@ -196,7 +196,7 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
                 process.Leader = rest;
                 break;
             case "roster":
-                process.Roster = words;
+                process.Voters = words;
                 break;
             case "try":
                 _history.Tried(words[0], Number(words[1]));
@@ -213,7 +213,7 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
                 _history.Read((int)Number(words[0]), Number(words[1]), Number(words[2]));
                 break;
             case "whole":
-                process.IsWhole = bool.Parse(rest);
+                process.IsCompleteAndDurable = bool.Parse(rest);
                 break;
             case "ended":
                 process.Problem = rest;
@@ -234,8 +234,8 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
         var met = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_lock)
         {
-            if (_misread is not null)
-                throw _misread;
+            if (_parseError is not null)
+                throw _parseError;
             if (condition())
                 return;
             _waits.Add((condition, met));
@@ -243,11 +243,11 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
 
         try
         {
-            await met.Task.WaitAsync(Patience);
+            await met.Task.WaitAsync(WaitTimeout);
         }
         catch (TimeoutException)
         {
-            throw new TimeoutException($"waited {Patience} for {what}; {Describe()}");
+            throw new TimeoutException($"waited {WaitTimeout} for {what}; {Describe()}");
         }
     }
 
@@ -256,7 +256,7 @@ internal sealed class GroupProcesses(string network, int replicas) : IAsyncDispo
         lock (_lock)
         {
             return string.Join("; ", _running.Select(p =>
-                $"{Short(p.Id)} follows {Short(p.Leader)} among {string.Join(',', p.Roster.Select(Short))}"))
+                $"{Short(p.Id)} follows {Short(p.Leader)} among {string.Join(',', p.Voters.Select(Short))}"))
                 + $"; {_history.Acknowledged} writes acknowledged";
         }
 

@@ -119,7 +119,7 @@ public sealed class JsonFormTests
     }
 
     [Fact]
-    public void A_layout_without_an_end_does_not_hang()
+    public void An_infinitely_recursive_layout_does_not_hang()
     {
         LayoutNode roles = new(NodeKind.Roles, "", [new("value", 1)]), empty = new(NodeKind.Record, "Empty", []);
         var endless = JsonForm.Of("", "value", new Layout([roles, new(NodeKind.Record, "Self", [new("Next", 1)])]));

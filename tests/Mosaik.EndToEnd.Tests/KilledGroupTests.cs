@@ -32,10 +32,10 @@ public sealed class KilledGroupTests : IDisposable
 
     [Theory(Skip = "see eng/scenarios/kill-replicas", SkipUnless = nameof(IsLong))]
     [InlineData(5, false), InlineData(3, true), InlineData(5, true)]
-    public Task So_it_is_with_more_replicas_and_with_a_folder_deleted_each_time(int replicas, bool losesFolder) => RoundsAsync(replicas, losesFolder);
+    public Task Acknowledged_writes_survive_with_more_replicas_and_with_a_directory_deleted_each_round(int replicas, bool losesFolder) => RoundsAsync(replicas, losesFolder);
 
     [Fact(Skip = "see eng/scenarios/kill-replicas", SkipUnless = nameof(IsLong))]
-    public async Task A_folder_that_is_put_back_from_an_old_copy_is_refused()
+    public async Task A_directory_restored_from_a_stale_copy_is_rejected()
     {
         await using var group = await StartAsync(3, DataOf);
         await group.KillAllAsync();
@@ -43,17 +43,17 @@ public sealed class KilledGroupTests : IDisposable
         await RestartAsync(group, 3);
 
         // Long enough for the other replicas to learn of this replica's progress and persist it.
-        await group.WritesAsync(8 * Writes);
+        await group.WaitForWritesAsync(8 * Writes);
         await group.KillAllAsync();
         Directory.Delete(DataOf("0"), recursive: true);
         Directory.Move(DataOf("copy"), DataOf("0"));
         foreach (var key in Keys(3))
             await group.StartAsync(key);
-        Assert.Equal("OldCopy", await group.EndedAsync("0"));
-        await group.WritesAsync(Writes);
+        Assert.Equal("OldCopy", await group.WaitForStorageProblemAsync("0"));
+        await group.WaitForWritesAsync(Writes);
         Directory.Delete(DataOf("0"), recursive: true);
         await group.StartAsync("0");
-        await EndAsync(group);
+        await VerifyAndStopAsync(group);
     }
 
     [Fact(Skip = "see eng/scenarios/kill-replicas", SkipUnless = nameof(HasSmallDisk))]
@@ -62,10 +62,10 @@ public sealed class KilledGroupTests : IDisposable
         await using var group = await StartAsync(3, key => key == "0" ? Path.Combine(SmallDisk!, "data") : DataOf(key));
         var ballast = Path.Combine(SmallDisk!, "ballast");
         Assert.Throws<IOException>(() => Fill(ballast));
-        await group.WritesAsync(3000); // more flushes than fit in the preallocated segments
+        await group.WaitForWritesAsync(3000); // more flushes than fit in the preallocated segments
         File.Delete(ballast);
-        await group.CompleteAsync();
-        await EndAsync(group);
+        await group.WaitForAllVotersAsync();
+        await VerifyAndStopAsync(group);
     }
 
     private static IEnumerable<string> Keys(int replicas) => Enumerable.Range(0, replicas).Select(static i => $"{i}");
@@ -92,16 +92,16 @@ public sealed class KilledGroupTests : IDisposable
         var group = new GroupProcesses($"e2e-durable-{Guid.NewGuid()}", replicas) { DataOf = dataOf };
         foreach (var key in Keys(replicas))
             await group.StartAsync(key);
-        await group.CompleteAsync();
-        await group.WritesAsync(Writes);
+        await group.WaitForAllVotersAsync();
+        await group.WaitForWritesAsync(Writes);
         return group;
     }
 
-    private static async Task EndAsync(GroupProcesses group)
+    private static async Task VerifyAndStopAsync(GroupProcesses group)
     {
-        await group.CompleteAsync();
-        await group.WritesAsync(Writes);
-        Assert.Empty(await group.StopAndJudgeAsync());
+        await group.WaitForAllVotersAsync();
+        await group.WaitForWritesAsync(Writes);
+        Assert.Empty(await group.StopAndCheckAsync());
         Write($"{group.Acknowledged} writes and {group.Reads} strong reads are in one order");
         Assert.All(await group.LeaveAsync(), static code => Assert.Equal(0, code));
     }
@@ -115,14 +115,14 @@ public sealed class KilledGroupTests : IDisposable
         await using var group = await StartAsync(replicas, DataOf);
         for (var round = 1; round <= (LongRounds ?? 1); round++)
         {
-            await group.WritesAsync(1 + _random.Next(Writes));
+            await group.WaitForWritesAsync(1 + _random.Next(Writes));
             await group.KillAllAsync();
             if (losesFolder)
                 Directory.Delete(DataOf($"{_random.Next(replicas)}"), recursive: true);
             Write($"round {round}: the next commit came {(await RestartAsync(group, replicas)).TotalMilliseconds:F0} ms after the last start");
         }
 
-        await EndAsync(group);
+        await VerifyAndStopAsync(group);
     }
 
     private async Task<TimeSpan> RestartAsync(GroupProcesses group, int replicas)
@@ -130,9 +130,9 @@ public sealed class KilledGroupTests : IDisposable
         foreach (var key in Keys(replicas).OrderBy(_ => _random.Next()).ToArray())
             await group.StartAsync(key);
         var started = Stopwatch.GetTimestamp();
-        await group.WritesAsync(1);
+        await group.WaitForWritesAsync(1);
         var gap = Stopwatch.GetElapsedTime(started);
-        await group.CompleteAsync();
+        await group.WaitForAllVotersAsync();
         return gap;
     }
 }

@@ -8,22 +8,22 @@ public sealed class KilledLeaderTests
     private const int Replicas = 5;
 
     [Fact]
-    public async Task What_was_acknowledged_survives_ten_leaders()
+    public async Task Acknowledged_writes_survive_ten_leader_kills()
     {
         const int kills = 10;
         const int writes = 100;
         await using var group = await StartAsync("e2e-kill");
         for (var i = 1; i <= kills; i++)
         {
-            await group.WritesAsync(writes);
+            await group.WaitForWritesAsync(writes);
             var (key, gap) = await group.KillLeaderAsync();
             Write($"leader {i} killed after {group.Acknowledged} writes: next commit after {gap.TotalMilliseconds:F0} ms");
             // The replacement has no state. It usually has the killed replica's identity, and every fifth time a new one.
             await group.StartAsync(i % 5 == 0 ? null : key);
-            await group.CompleteAsync();
+            await group.WaitForAllVotersAsync();
         }
 
-        await EndAsync(group, writes);
+        await VerifyAndStopAsync(group, writes);
     }
 
     [Fact]
@@ -31,9 +31,9 @@ public sealed class KilledLeaderTests
     {
         const int writes = 100;
         await using var group = await StartAsync("e2e-rolling");
-        await group.WritesAsync(writes);
+        await group.WaitForWritesAsync(writes);
         await group.RestartAllAsync();
-        await EndAsync(group, writes);
+        await VerifyAndStopAsync(group, writes);
         Write($"{group.Acknowledged} writes, longest time without a commit {group.LongestGap.TotalMilliseconds:F0} ms");
     }
 
@@ -42,14 +42,14 @@ public sealed class KilledLeaderTests
         var group = new GroupProcesses($"{name}-{Guid.NewGuid()}", Replicas);
         for (var i = 0; i < Replicas; i++)
             await group.StartAsync();
-        await group.CompleteAsync();
+        await group.WaitForAllVotersAsync();
         return group;
     }
 
-    private static async Task EndAsync(GroupProcesses group, int writes)
+    private static async Task VerifyAndStopAsync(GroupProcesses group, int writes)
     {
-        await group.WritesAsync(writes);
-        Assert.Empty(await group.StopAndJudgeAsync());
+        await group.WaitForWritesAsync(writes);
+        Assert.Empty(await group.StopAndCheckAsync());
         Write($"{group.Acknowledged} writes and {group.Reads} strong reads are in one order");
 
         // Every client reads after each write. Without reads, the check would cover only the order of the writes.

@@ -6,7 +6,7 @@ public sealed class OrderBookTests
     [Theory]
     [InlineData]
     [InlineData("--processes")]
-    public async Task The_order_book_comes_to_the_outcome_of_the_book(params string[] arguments)
+    public async Task The_order_book_sample_produces_the_expected_fill_and_resting_orders(params string[] arguments)
     {
         await using var sample = ToolProcess.Sample("OrderBook", arguments);
         Assert.True(await sample.ExitAsync() == 0, sample.Errors + sample.Output);

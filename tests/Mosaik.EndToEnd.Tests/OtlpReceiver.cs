@@ -121,17 +121,17 @@ internal sealed class OtlpReceiver : IAsyncDisposable
         List<ReadOnlyMemory<byte>> found = [];
         for (var at = 0; at < message.Length;)
         {
-            var tag = ReadNumber(message.Span, ref at);
+            var tag = ReadVarint(message.Span, ref at);
             var length = (tag & 7) switch
             {
                 0 => 0,
                 1 => 8,
-                2 => (int)ReadNumber(message.Span, ref at),
+                2 => (int)ReadVarint(message.Span, ref at),
                 5 => 4,
                 _ => throw new InvalidDataException($"field {tag >> 3} has an unknown kind"),
             };
             if ((tag & 7) == 0)
-                ReadNumber(message.Span, ref at);
+                ReadVarint(message.Span, ref at);
             if (tag == (((ulong)number << 3) | 2))
                 found.Add(message.Slice(at, length));
             at += length;
@@ -140,7 +140,7 @@ internal sealed class OtlpReceiver : IAsyncDisposable
         return found;
     }
 
-    private static ulong ReadNumber(ReadOnlySpan<byte> bytes, ref int at)
+    private static ulong ReadVarint(ReadOnlySpan<byte> bytes, ref int at)
     {
         var (number, shift) = (0ul, 0);
         byte next;

@@ -27,7 +27,7 @@ public sealed class PubSubTests
     }
 
     [Fact]
-    public async Task A_subscriber_chooses_lines_and_publishers_and_is_told_what_has_passed()
+    public async Task A_subscriber_filters_lines_and_publishers_and_prints_statistics()
     {
         await using var subscriber = ToolProcess.Mosaik(
             "sub", "--network", "e2e-choose", "--stream", "lines", "--from", "b", "--to", "c", "--peer-tag", "news",
@@ -46,7 +46,7 @@ public sealed class PubSubTests
     }
 
     [Fact]
-    public async Task A_subscriber_ends_when_nobody_reads_it_any_more()
+    public async Task A_subscriber_exits_when_its_output_pipe_closes()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "uses a shell");
         const string reader = "{ head -n 1; exec <&-; echo reader has gone >&2; }";
@@ -84,7 +84,7 @@ public sealed class PubSubTests
     }
 
     [Fact]
-    public async Task The_benchmark_starts_its_own_receiver_and_tells_what_arrived()
+    public async Task The_benchmark_starts_its_own_receiver_and_reports_results()
     {
         // With trace logging, both processes log before the address is printed, and write more than a pipe can buffer.
         await using var bench = ToolProcess.Mosaik(
@@ -112,7 +112,7 @@ public sealed class PubSubTests
     }
 
     [Fact]
-    public async Task A_subscriber_finds_a_publisher_that_it_was_told_of()
+    public async Task A_subscriber_finds_a_configured_publisher()
     {
         await using var publisher = ToolProcess.Mosaik("pub", "--network", "e2e-told", "--stream", "lines");
         await using var subscriber = ToolProcess.Mosaik(
@@ -124,7 +124,7 @@ public sealed class PubSubTests
     }
 
     [Fact]
-    public async Task A_subscriber_finds_a_publisher_that_starts_long_after_it_was_told_of()
+    public async Task A_subscriber_finds_a_configured_publisher_that_starts_much_later()
     {
         string[] common = ["--network", "e2e-late", "--stream", "lines", "--purge-after", "3s", "--announce-interval", "1s", "--listen"];
         await using var id = ToolProcess.Mosaik("id", "--secret", "a late publisher");
@@ -158,7 +158,7 @@ public sealed class PubSubTests
     }
 
     [Fact]
-    public async Task Interrupted_nodes_leave_in_good_order()
+    public async Task Interrupted_nodes_shut_down_gracefully()
     {
         await using var subscriber = ToolProcess.Mosaik("sub", "--network", "e2e-int", "--stream", "lines");
         await using var publisher = ToolProcess.Mosaik(
@@ -195,14 +195,14 @@ public sealed class PubSubTests
     }
 
     [Fact]
-    public async Task A_terminal_is_not_controlled_by_what_others_publish()
+    public async Task Published_escape_sequences_do_not_control_the_terminal()
     {
         await using var publisher = ToolProcess.Mosaik("pub", "--network", "e2e-escape", "--stream", "lines");
         await using var terminal = await Terminal.OpenAsync(
             80, "dotnet", Programs.Tool,
             "sub", "--network", "e2e-escape", "--stream", "lines", "--peer", await publisher.AddressAsync());
         await publisher.WriteLineAsync("\e[2Jcleared");
-        await terminal.ShowsAsync("[2Jcleared");
+        await terminal.WaitForTextAsync("[2Jcleared");
     }
 
     [Fact]

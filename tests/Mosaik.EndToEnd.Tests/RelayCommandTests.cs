@@ -30,7 +30,7 @@ public sealed class RelayCommandTests
 
     [Theory]
     [InlineData("utf-16"), InlineData("indented"), InlineData("one line")]
-    public async Task A_certificate_that_can_be_served_gives_the_address_its_name(string form)
+    public async Task The_relay_url_uses_the_host_name_of_the_certificate(string form)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using var certificate = new CertificateRequest("CN=relay.example.org", key, HashAlgorithmName.SHA256)
@@ -63,7 +63,7 @@ public sealed class RelayCommandTests
     }
 
     [Fact]
-    public async Task A_relay_prints_its_address_and_leaves_in_good_order()
+    public async Task A_relay_prints_its_address_and_shuts_down_gracefully()
     {
         await using var relay = ToolProcess.Mosaik(
             new Dictionary<string, string> { ["MOSAIK_RELAY_TOKEN"] = "secret" }, "relay", "--listen", "127.0.0.1:0", "--no-stun");

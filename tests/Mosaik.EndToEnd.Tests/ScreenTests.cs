@@ -19,7 +19,7 @@ public sealed class ScreenTests
         }).Select(static node => node.Name == "web-7" ? new NodeView(node.Id, node.Name, NodeState.Unresponsive) { Outage = (Now, OutageReason.PortClosed) } : node),
     ];
 
-    private static readonly NetworkOverview Unjudged = new("n", Now)
+    private static readonly NetworkOverview WithoutHealth = new("n", Now)
     {
         Nodes = Nodes,
         NameOf = static id => Nodes.Single(node => node.Id == id).Name,
@@ -33,7 +33,7 @@ public sealed class ScreenTests
         ],
     };
 
-    private static readonly NetworkOverview Example = Unjudged with { Health = HealthAnalyzer.Analyze(Unjudged) };
+    private static readonly NetworkOverview Example = WithoutHealth with { Health = HealthAnalyzer.Analyze(WithoutHealth) };
 
     [Fact]
     public void It_fits_into_every_terminal()
@@ -52,7 +52,7 @@ public sealed class ScreenTests
     }
 
     [Fact]
-    public void A_narrow_terminal_keeps_what_matters_and_a_low_one_says_how_much_is_missing()
+    public void A_narrow_terminal_keeps_the_main_columns_and_a_short_one_counts_the_omitted_rows()
     {
         var narrow = string.Join('\n', Screen.Lines(Example, 32));
         Assert.StartsWith("web-7 does not answer.\nCause  web-7: its port is\n       closed, so", narrow, StringComparison.Ordinal);
@@ -80,7 +80,7 @@ public sealed class ScreenTests
     }
 
     [Fact]
-    public void Keys_show_events_and_end_it()
+    public void Keys_show_events_and_quit()
     {
         Assert.Contains("EVENTS", Screen.Lines(Example, screen: After("e")));
         Assert.Equal((null, null), (After("q"), After("\e")));

@@ -20,7 +20,7 @@ public sealed class ScriptTests
     [InlineData("map set m k v --member", "the write was confirmed; it may or may not have been applied")]
     [InlineData("map dump m --member", "the map was read")]
     [InlineData("sub -S s", null), InlineData("peers --watch --json", null), InlineData("map watch m", null)]
-    public async Task A_signal_is_a_failure_where_work_is_left_undone(string command, string? undone)
+    public async Task A_signal_fails_a_command_that_has_unfinished_work(string command, string? undone)
     {
         var tool = await ToolCall.RunAsync([], [.. command.Split(' '), "-n", "e2e-signal", "-l", "127.0.0.1:0"], isInterrupted: true);
         Assert.Equal(undone is null ? 0 : 1, tool.ExitCode);
@@ -48,7 +48,7 @@ public sealed class ScriptTests
 
     [Theory]
     [InlineData("/?"), InlineData("pub /h"), InlineData("set add paths /? -?")]
-    public async Task Help_with_a_slash_is_help_where_it_can_be_nothing_else(string command)
+    public async Task A_slash_option_shows_help_unless_it_can_be_an_argument(string command)
     {
         var tool = await ToolCall.RunAsync(command.Split(' '));
         Assert.Equal(0, tool.ExitCode);
@@ -57,7 +57,7 @@ public sealed class ScriptTests
 
     [Theory]
     [InlineData("peers"), InlineData("top --once"), InlineData("set add paths /?")]
-    public async Task Who_finds_nobody_says_what_each_peer_did(string command)
+    public async Task A_command_that_finds_no_peer_reports_why_each_seed_node_failed(string command)
     {
         using var silent = FreePorts.Silent();
         var own = SecretKey.FromText("own").PeerId;
@@ -77,19 +77,19 @@ public sealed class ScriptTests
     [InlineData("id -s s >&- 2>&-", 1, "")]
     [InlineData("pub -n n -S s -l 127.0.0.1:0 <&-", 1, "mosaik: standard input is closed, so there is nothing to publish")]
     [InlineData("id -s \"$(printf 'B\\374ro')\"", 2, "mosaik: argument 3 is not UTF-8")]
-    public async Task What_is_wrong_with_its_start_is_told_in_one_line(string command, int exitCode, string line)
+    public async Task Unusable_standard_streams_and_arguments_are_reported_in_one_line(string command, int exitCode, string line)
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "needs /dev/full and /proc");
         var tool = Programs.Tool;
         using var process = Process.Start(new ProcessStartInfo("sh", ["-c", $"dotnet \"$0\" {command}", tool]) { RedirectStandardError = true })!; // sh exists
-        var errors = await process.StandardError.ReadToEndAsync().WaitAsync(BusyMachine.Patience);
+        var errors = await process.StandardError.ReadToEndAsync().WaitAsync(BusyMachine.Timeout);
         await process.WaitForExitAsync();
         Assert.StartsWith(line, errors.TrimEnd().Split('\n')[^1], StringComparison.Ordinal);
         Assert.Equal(exitCode, process.ExitCode);
     }
 
     [Fact]
-    public async Task Text_that_is_none_is_refused_with_its_line_and_the_lines_before_it_arrive()
+    public async Task Invalid_utf8_is_rejected_with_its_line_number_and_earlier_lines_are_delivered()
     {
         await using var node = await Network.StartAsync("e2e-latin", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
         await using var lines = node.Streams.Consume<string>("lines");
@@ -102,19 +102,19 @@ public sealed class ScriptTests
 
         Assert.Equal(1, await publisher.ExitAsync());
         Assert.Contains("mosaik: line 2 of stdin is not UTF-8", publisher.Errors, StringComparison.Ordinal);
-        Assert.Equal("Büro", await lines.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience));
+        Assert.Equal("Büro", await lines.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout));
         Assert.False(lines.TryRead(out _));
     }
 
     [Fact]
-    public void A_line_that_is_no_text_keeps_its_bytes_in_JSON()
+    public void A_line_of_invalid_utf8_keeps_its_bytes_in_JSON()
     {
         Assert.Equal("""{"line":"Büro"}""", SubCommand.JsonOf([.. "Büro"u8]));
         Assert.EndsWith(""","base64":"Qvxybw=="}""", SubCommand.JsonOf(Encoding.Latin1.GetBytes("Büro")), StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task A_path_that_changes_is_news_and_one_that_stays_is_none()
+    public async Task A_peers_path_is_reported_only_when_it_changes()
     {
         await using var node = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });
         await using var other = await Network.StartAsync("e2e-paths", new NetworkOptions { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)] });

@@ -16,7 +16,7 @@ public sealed class SecretTests : IDisposable
 
     [Theory]
     [InlineData("utf-8", ""), InlineData("utf-8", "\n"), InlineData("utf-8", " \r\n\r\n"), InlineData("utf-16", "\r\n"), InlineData("utf-16BE", "\r")]
-    public async Task A_file_gives_the_identity_that_is_meant(string encoding, string end)
+    public async Task A_secret_file_gives_the_same_identity_in_every_supported_encoding(string encoding, string end)
     {
         await File.WriteAllTextAsync(_file, Secret + end, Encoding.GetEncoding(encoding)); // with a byte order mark
         Assert.Equal(Id, (await ToolCall.RunAsync("id", "--secret-file", _file)).Output.Trim());
@@ -29,7 +29,7 @@ public sealed class SecretTests : IDisposable
     [InlineData("utf-8", "id: somebody\nsecret: " + Secret, "must contain a single line")]
     [InlineData("utf-8", "\"" + Secret + "\"\n", "quotation marks")]
     [InlineData("utf-8", "\n", "empty")]
-    public async Task A_file_that_would_give_another_one_is_refused_and_not_shown(string encoding, string text, string reason)
+    public async Task A_malformed_secret_file_is_rejected_without_revealing_its_content(string encoding, string text, string reason)
     {
         await File.WriteAllBytesAsync(_file, Encoding.GetEncoding(encoding).GetBytes(text));
         var tool = await ToolCall.RunAsync("id", "--secret-file", _file);
@@ -40,7 +40,7 @@ public sealed class SecretTests : IDisposable
 
     [Theory]
     [InlineData(Secret, true), InlineData("", false)]
-    public async Task A_network_with_a_key_is_looked_into_with_it_alone(string key, bool isRight)
+    public async Task Inspecting_a_network_with_a_key_requires_that_key(string key, bool isRight)
     {
         var name = NetworkId.Random();
         await using var member = await Network.StartAsync(name, new() { BindAddresses = [new(System.Net.IPAddress.Loopback, 0)], Key = Secret });
@@ -69,7 +69,7 @@ public sealed class SecretTests : IDisposable
     [InlineData("MOSAIK_RELAY_TOKEN", "bench streams")]
     [InlineData("MOSAIK_RELAY_TOKEN", "relay")]
     [InlineData("MOSAIK_COLLECTION_SECRET", "set dump set -n n")]
-    public async Task A_wrong_variable_is_named_and_not_shown(string variable, string command)
+    public async Task An_invalid_variable_is_reported_without_its_value(string variable, string command)
     {
         var tool = await ToolCall.RunAsync(new() { [variable] = "\"s3cret\"" }, command.Split(' '));
         Assert.Equal(2, tool.ExitCode);
@@ -79,17 +79,17 @@ public sealed class SecretTests : IDisposable
 
     [Theory]
     [InlineData("--help"), InlineData("a=b:c"), InlineData("@file")]
-    public async Task A_variable_may_look_like_anything(string secret) => Assert.Equal(
+    public async Task A_variable_is_not_parsed_as_command_line_syntax(string secret) => Assert.Equal(
         SecretKey.FromText(secret).PeerId.ToString(), (await ToolCall.RunAsync(new() { ["MOSAIK_SECRET"] = secret }, ["id"])).Output.Trim());
 
     [Fact]
-    public async Task The_command_line_is_stronger_than_a_variable_in_either_form() => Assert.Equal(
+    public async Task The_secret_option_overrides_the_secret_file_variable() => Assert.Equal(
         Id, (await ToolCall.RunAsync(new() { ["MOSAIK_SECRET_FILE"] = "no-such-file" }, ["id", "--secret", Secret])).Output.Trim());
 
     [Theory]
     [InlineData("PEER", "somebody", 2), InlineData("PORT", "4433", 2)]
     [InlineData("PORT", "udp://10.0.0.1:4433", 0), InlineData("1_SERVICE_HOST", "10.0.0.1", 0), InlineData("PORT_4433_UDP_ADDR", "10.0.0.1", 0)]
-    public async Task Unknown_variables_of_a_bootstrap_node_are_refused_but_for_those_of_Kubernetes(string name, string value, int exitCode)
+    public async Task A_bootstrap_node_rejects_unknown_variables_except_those_of_Kubernetes(string name, string value, int exitCode)
     {
         var variables = new Dictionary<string, string> { ["MOSAIK_BOOTSTRAP_" + name] = value, ["MOSAIK_BOOTSTRAP_LISTEN"] = "127.0.0.1:0, \r" };
         Assert.Equal(exitCode, (await ToolCall.RunAsync(variables, ["bootstrap"], isInterrupted: true)).ExitCode);

@@ -6,7 +6,7 @@ namespace Mosaik.EndToEnd.Tests;
 /// <summary>Runs three processes of the stock service sample, and acts as their HTTP client.</summary>
 internal sealed class Shop : IAsyncDisposable
 {
-    private readonly HttpClient _client = new() { Timeout = BusyMachine.Patience };
+    private readonly HttpClient _client = new() { Timeout = BusyMachine.Timeout };
     private readonly int _http = FreePorts.Tcp(3);
     private readonly int _udp = FreePorts.Udp(3);
     private readonly ToolProcess[] _replicas = new ToolProcess[3];
@@ -60,12 +60,12 @@ internal sealed class Shop : IAsyncDisposable
     }
 
     /// <summary>
-    /// Sends an order, and retries until it is processed. Each retry uses the next replica if <paramref name="others"/> is true.
+    /// Sends an order, and retries until it is processed. Each retry uses the next replica if <paramref name="failOver"/> is true.
     /// </summary>
-    public async Task<Receipt> OrderAsync(string kind, int replica, int count, bool others = true)
+    public async Task<Receipt> OrderAsync(string kind, int replica, int count, bool failOver = true)
     {
         var path = $"{kind}/{Guid.NewGuid()}";
-        for (var patience = DateTime.UtcNow + BusyMachine.Patience; DateTime.UtcNow < patience; replica = others ? (replica % 3) + 1 : replica)
+        for (var deadline = DateTime.UtcNow + BusyMachine.Timeout; DateTime.UtcNow < deadline; replica = failOver ? (replica % 3) + 1 : replica)
         {
             try
             {

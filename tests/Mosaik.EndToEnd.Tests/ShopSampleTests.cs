@@ -9,7 +9,7 @@ namespace Mosaik.EndToEnd.Tests;
 [Slow]
 public sealed class ShopSampleTests : IAsyncDisposable
 {
-    private readonly HttpClient _client = new() { Timeout = BusyMachine.Patience };
+    private readonly HttpClient _client = new() { Timeout = BusyMachine.Timeout };
     private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory();
     private readonly ConcurrentDictionary<int, ToolProcess> _replicas = []; // one start polls while the next adds its process
     private readonly int _http = FreePorts.Tcp(3), _udp = FreePorts.Udp(3);
@@ -23,25 +23,25 @@ public sealed class ShopSampleTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Page_cache_limit_and_job_are_one_while_a_replica_is_killed_and_all_are_restarted()
+    public async Task Notifications_cache_rate_limit_and_jobs_are_shared_across_a_kill_and_a_rolling_restart()
     {
         await Task.WhenAll(StartAsync(1), StartAsync(2), StartAsync(3));
-        await NewsPassAsync(from: 1, to: 2, apples: 10);
-        Assert.Equal("""{"apple":10}""", (await AskAsync(HttpMethod.Get, 3, "stock")).Text);
-        Assert.Contains("<title>Shop", (await AskAsync(HttpMethod.Get, 3, "")).Text, StringComparison.Ordinal);
-        Assert.Equal(HttpStatusCode.NotFound, (await AskAsync(HttpMethod.Get, 3, "mosaik")).Status); // the dashboard is mapped only in development
+        await AssertNotificationArrivesAsync(from: 1, to: 2, apples: 10);
+        Assert.Equal("""{"apple":10}""", (await SendAsync(HttpMethod.Get, 3, "stock")).Text);
+        Assert.Contains("<title>Shop", (await SendAsync(HttpMethod.Get, 3, "")).Text, StringComparison.Ordinal);
+        Assert.Equal(HttpStatusCode.NotFound, (await SendAsync(HttpMethod.Get, 3, "mosaik")).Status); // the dashboard is mapped only in development
 
-        var price = await AskAsync(HttpMethod.Get, 1, "prices/apple");
-        Assert.Equal(price, await AskAsync(HttpMethod.Get, 1, "prices/apple"));
-        await AskAsync(HttpMethod.Delete, 3, "prices/apple");
-        await UntilAsync(async () => await AskAsync(HttpMethod.Get, 1, "prices/apple") != price);
+        var price = await SendAsync(HttpMethod.Get, 1, "prices/apple");
+        Assert.Equal(price, await SendAsync(HttpMethod.Get, 1, "prices/apple"));
+        await SendAsync(HttpMethod.Delete, 3, "prices/apple");
+        await UntilAsync(async () => await SendAsync(HttpMethod.Get, 1, "prices/apple") != price);
 
         // Three independent rate limiters would admit all 15.
-        await UntilAsync(async () => (await AskAsync(HttpMethod.Get, 3, "stock/apple")).Text == "10");
-        var orders = await Task.WhenAll(Enumerable.Range(0, 15).Select(i => AskAsync(HttpMethod.Post, (i % 3) + 1, "orders/apple")));
+        await UntilAsync(async () => (await SendAsync(HttpMethod.Get, 3, "stock/apple")).Text == "10");
+        var orders = await Task.WhenAll(Enumerable.Range(0, 15).Select(i => SendAsync(HttpMethod.Post, (i % 3) + 1, "orders/apple")));
         Assert.Contains(orders, static order => order.Status == HttpStatusCode.TooManyRequests);
         Assert.Contains(orders, static order => order.Status == HttpStatusCode.OK);
-        await UntilAsync(async () => (await AskAsync(HttpMethod.Put, 2, "stock/pear?count=7")).Status == HttpStatusCode.NoContent);
+        await UntilAsync(async () => (await SendAsync(HttpMethod.Put, 2, "stock/pear?count=7")).Status == HttpStatusCode.NoContent);
 
         const int killed = 2;
         _replicas[killed].Kill();
@@ -55,17 +55,17 @@ public sealed class ShopSampleTests : IAsyncDisposable
             Assert.Equal(0, await _replicas[replica].ExitAsync());
             await _replicas[replica].DisposeAsync();
             await StartAsync(replica);
-            Assert.Equal("7", (await AskAsync(HttpMethod.Get, replica, "stock/pear")).Text);
+            Assert.Equal("7", (await SendAsync(HttpMethod.Get, replica, "stock/pear")).Text);
         }
 
-        await NewsPassAsync(from: 3, to: 1, apples: 20);
-        await UntilAsync(async () => (await AskAsync(HttpMethod.Post, 1, "deliveries?count=50")).Status == HttpStatusCode.Accepted);
-        await UntilAsync(async () => (await AskAsync(HttpMethod.Get, 2, "stock/pear")).Text == "50");
+        await AssertNotificationArrivesAsync(from: 3, to: 1, apples: 20);
+        await UntilAsync(async () => (await SendAsync(HttpMethod.Post, 1, "deliveries?count=50")).Status == HttpStatusCode.Accepted);
+        await UntilAsync(async () => (await SendAsync(HttpMethod.Get, 2, "stock/pear")).Text == "50");
     }
 
     private async Task UntilAsync(Func<Task<bool>> condition)
     {
-        for (var end = DateTime.UtcNow + BusyMachine.Patience; !await condition(); await Task.Delay(200))
+        for (var end = DateTime.UtcNow + BusyMachine.Timeout; !await condition(); await Task.Delay(200))
             Assert.True(DateTime.UtcNow < end, string.Join('\n', _replicas.Values.Select(static replica => replica.Output + replica.Errors)));
     }
 
@@ -82,30 +82,30 @@ public sealed class ShopSampleTests : IAsyncDisposable
             ["Mosaik__Peers"] = string.Join(',', Enumerable.Range(1, 3).Select(other => $"dns:127.0.0.1:{_udp + other}")),
         };
         _replicas[replica] = ToolProcess.Sample(variables, "Shop", "--data", Path.Combine(_data.FullName, $"{replica}"));
-        return UntilAsync(async () => (await AskAsync(HttpMethod.Get, replica, "ready")).Status == HttpStatusCode.OK);
+        return UntilAsync(async () => (await SendAsync(HttpMethod.Get, replica, "ready")).Status == HttpStatusCode.OK);
     }
 
     /// <summary>Connects to the SignalR hub of one replica, and updates the stock on another until the notification arrives.</summary>
-    private async Task NewsPassAsync(int from, int to, int apples)
+    private async Task AssertNotificationArrivesAsync(int from, int to, int apples)
     {
-        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        using var timeout = new CancellationTokenSource(BusyMachine.Timeout);
         using var socket = new ClientWebSocket();
-        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{_http + to}/hub"), patience.Token);
-        await socket.SendAsync("{\"protocol\":\"json\",\"version\":1}\x1e"u8.ToArray(), WebSocketMessageType.Text, endOfMessage: true, patience.Token);
-        var hearing = HearAsync();
-        await UntilAsync(async () => hearing.IsCompleted || (await AskAsync(HttpMethod.Put, from, $"stock/apple?count={apples}")).Status is null);
-        await hearing;
+        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{_http + to}/hub"), timeout.Token);
+        await socket.SendAsync("{\"protocol\":\"json\",\"version\":1}\x1e"u8.ToArray(), WebSocketMessageType.Text, endOfMessage: true, timeout.Token);
+        var receiving = ReceiveAsync();
+        await UntilAsync(async () => receiving.IsCompleted || (await SendAsync(HttpMethod.Put, from, $"stock/apple?count={apples}")).Status is null);
+        await receiving;
 
-        async Task HearAsync()
+        async Task ReceiveAsync()
         {
-            var (buffer, heard) = (new byte[4096], "");
-            while (!heard.Contains($"apple: {apples} in stock", StringComparison.Ordinal))
-                heard += Encoding.UTF8.GetString(buffer, 0, (await socket.ReceiveAsync(buffer, patience.Token)).Count);
+            var (buffer, received) = (new byte[4096], "");
+            while (!received.Contains($"apple: {apples} in stock", StringComparison.Ordinal))
+                received += Encoding.UTF8.GetString(buffer, 0, (await socket.ReceiveAsync(buffer, timeout.Token)).Count);
         }
     }
 
     /// <summary>Sends an HTTP request. The status is null if the replica is unreachable.</summary>
-    private async Task<(HttpStatusCode? Status, string Text)> AskAsync(HttpMethod method, int replica, string path)
+    private async Task<(HttpStatusCode? Status, string Text)> SendAsync(HttpMethod method, int replica, string path)
     {
         try
         {

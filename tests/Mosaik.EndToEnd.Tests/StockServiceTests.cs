@@ -9,7 +9,7 @@ public sealed class StockServiceTests
     private const int Apples = 90;
 
     [Fact]
-    public async Task A_replica_that_is_told_to_end_while_its_node_starts_does_not_crash()
+    public async Task A_replica_that_is_interrupted_while_its_node_starts_does_not_crash()
     {
         await using var replica = ToolProcess.Sample(
             "StockService", "1", "--HttpPort", $"{FreePorts.Tcp(3)}", "--UdpPort", $"{FreePorts.Udp(3)}", "--Logging:LogLevel:Mosaik=Information");
@@ -19,7 +19,7 @@ public sealed class StockServiceTests
     }
 
     [Fact]
-    public async Task What_is_sold_was_there_although_a_replica_is_killed()
+    public async Task Nothing_is_oversold_when_a_replica_is_killed()
     {
         await using var shop = new Shop();
         Assert.Equal(new Receipt(true, Apples), await shop.OrderAsync("deliveries", 1, Apples));
@@ -35,14 +35,14 @@ public sealed class StockServiceTests
                     half.SetResult();
             }
         }).ToArray();
-        await half.Task.WaitAsync(BusyMachine.Patience);
+        await half.Task.WaitAsync(BusyMachine.Timeout);
         await shop.KillAsync(1);
-        await Task.WhenAll(customers).WaitAsync(BusyMachine.Patience);
+        await Task.WhenAll(customers).WaitAsync(BusyMachine.Timeout);
         Assert.Equal(Apples, sold);
 
         // The restarted replica catches up before it answers.
         shop.Start(1);
-        Assert.Equal(new Receipt(false, 0), await shop.OrderAsync("reservations", 1, 1, others: false));
+        Assert.Equal(new Receipt(false, 0), await shop.OrderAsync("reservations", 1, 1, failOver: false));
     }
 
     /// <summary>Replacing every replica also replaces the leader.</summary>
@@ -67,7 +67,7 @@ public sealed class StockServiceTests
         {
             await (areKilled ? shop.KillAsync(replica) : shop.StopAsync(replica));
             shop.Start(replica);
-            using var patience = new CancellationTokenSource(BusyMachine.Patience);
+            using var patience = new CancellationTokenSource(BusyMachine.Timeout);
             bool isReady;
             do
             {
@@ -85,7 +85,7 @@ public sealed class StockServiceTests
         }
 
         await closing.CancelAsync();
-        await Task.WhenAll(customers).WaitAsync(BusyMachine.Patience);
+        await Task.WhenAll(customers).WaitAsync(BusyMachine.Timeout);
         Assert.Equal(Plenty - sold, await shop.StockAsync(1));
     }
 }

@@ -9,7 +9,7 @@ public sealed class SystemConsoleTests
     private static readonly string[] Common = ["--network", "e2e-console", "--listen", "127.0.0.1:0"];
 
     [Fact]
-    public async Task Lines_end_as_the_system_ends_them_and_a_subscriber_ends_with_its_reader()
+    public async Task Line_endings_follow_the_platform_and_a_subscriber_exits_when_its_output_closes()
     {
         await using var subscriber = ToolProcess.MosaikUnread(["sub", .. Common, "--stream", "lines"]);
         await using var publisher = ToolProcess.Mosaik(["pub", .. Common, "--stream", "lines", "--peer", await subscriber.AddressAsync()]);
@@ -29,7 +29,7 @@ public sealed class SystemConsoleTests
     [InlineData(ConsoleEvent.ControlBreak)]
     [InlineData(ConsoleEvent.WindowClosed)]
     [InlineData(ConsoleEvent.Shutdown)]
-    public async Task A_node_has_left_before_windows_ends_it(ConsoleEvent what)
+    public async Task A_node_shuts_down_gracefully_before_windows_terminates_it(ConsoleEvent what)
     {
         Assert.SkipUnless(OperatingSystem.IsWindows(), "other systems send signals, and leave the end to the process");
         await using var node = ToolProcess.Mosaik(new Dictionary<string, string> { ["MOSAIK_LOG"] = "info" }, ["bootstrap", .. Common]);

@@ -28,7 +28,7 @@ internal sealed record ToolCall(int ExitCode, string Output, string Errors)
         Task<int> run;
         lock (Parser)
             run = Program.RunAsync(arguments, variables, output, errors, stop.Token);
-        return new ToolCall(await run.WaitAsync(BusyMachine.Patience), output.ToString(), errors.ToString().TrimEnd('\n'));
+        return new ToolCall(await run.WaitAsync(BusyMachine.Timeout), output.ToString(), errors.ToString().TrimEnd('\n'));
     }
 
     private sealed class Lines(CancellationTokenSource? stop) : StringWriter

@@ -21,7 +21,7 @@ internal sealed class ToolProcess : IAsyncDisposable
     private const int SignalInterrupt = 2;
     private const int SignalTerminate = 15;
 
-    private static readonly TimeSpan Deadline = BusyMachine.Patience;
+    private static readonly TimeSpan Deadline = BusyMachine.Timeout;
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false);
 
     private readonly Process _process;

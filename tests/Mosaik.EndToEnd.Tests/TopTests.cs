@@ -8,7 +8,7 @@ namespace Mosaik.EndToEnd.Tests;
 [Slow]
 public sealed class TopTests
 {
-    private const string Places = "e2e-places";
+    private const string NetworkName = "e2e-places";
 
     [Fact]
     public async Task One_picture_shows_nodes_and_a_collection()
@@ -41,7 +41,7 @@ public sealed class TopTests
     }
 
     [Fact]
-    public async Task Nobody_there_is_a_failure_with_one_line()
+    public async Task An_empty_network_fails_with_one_line()
     {
         await using var tool = ToolProcess.Mosaik("top", "--network", "nobody here", "--once", "--wait", "300ms");
         Assert.Equal(1, await tool.ExitAsync());
@@ -61,22 +61,22 @@ public sealed class TopTests
         await member.AddressAsync();
         await using var terminal = await Terminal.OpenAsync(
             width, "dotnet", Programs.Tool, "top", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
-        await terminal.ShowsAsync("The network is healthy.", "COLLECTIONS", "prices      0");
+        await terminal.WaitForTextAsync("The network is healthy.", "COLLECTIONS", "prices      0");
         await using var write = ToolProcess.Mosaik(
             "map", "set", "prices", "ETH", "1", "--network", network, "--listen", "127.0.0.1:0", "--peer", address, "--wait", "300s");
         Assert.Equal(0, await write.ExitAsync());
-        var screen = await terminal.ShowsAsync("prices      1");
+        var screen = await terminal.WaitForTextAsync("prices      1");
         Assert.All(screen.Split('\n'), line => Assert.InRange(line.Length, 0, width));
         await terminal.PressAsync("e");
-        await terminal.ShowsAsync("EVENTS", " became the leader of prices");
+        await terminal.WaitForTextAsync("EVENTS", " became the leader of prices");
         await terminal.PressAsync("q");
-        await terminal.EndsAsync();
+        await terminal.WaitForExitAsync();
     }
 
     [Theory]
     [InlineData("top")]
     [InlineData("sub --stream s --stats > /dev/null")]
-    public async Task A_terminal_that_is_closed_ends_a_command_in_good_order(string command)
+    public async Task Closing_the_terminal_stops_a_command_gracefully(string command)
     {
         var code = Path.GetTempFileName();
         var words = command.Split(' ', 2);
@@ -87,11 +87,11 @@ public sealed class TopTests
             + $"until wait $job; code=$?; [ $code -ne 129 ]; do :; done; echo code $code > {code}";
         var tool = Programs.Tool;
         await using (var terminal = await Terminal.OpenAsync(80, "sh", "-c", script, tool))
-            await terminal.ShowsAsync(command == "top" ? "network" : "@127.0.0.1:");
+            await terminal.WaitForTextAsync(command == "top" ? "network" : "@127.0.0.1:");
         var began = Stopwatch.GetTimestamp();
         while (new FileInfo(code).Length == 0)
         {
-            Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Patience, "the command does not end");
+            Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Timeout, "the command does not end");
             await Task.Delay(100, TestContext.Current.CancellationToken);
         }
 
@@ -101,16 +101,16 @@ public sealed class TopTests
 
     [Theory]
     [InlineData("top", "ended with 0"), InlineData("peers --watch", "+ ")]
-    public async Task A_dumb_terminal_gets_what_a_file_gets(string command, string text)
+    public async Task A_dumb_terminal_gets_plain_output(string command, string text)
     {
         await using var node = await StartAsync();
-        var script = $"TERM=dumb dotnet \"$0\" {command} --wait 300s -n '{Places}' -l 127.0.0.1:0 -p {node.Local.Address}; echo ended with $?; read line";
+        var script = $"TERM=dumb dotnet \"$0\" {command} --wait 300s -n '{NetworkName}' -l 127.0.0.1:0 -p {node.Local.Address}; echo ended with $?; read line";
         await using var terminal = await Terminal.OpenAsync(120, "sh", "-c", script, Programs.Tool);
-        await terminal.ShowsAsync(text, node.Local.Id.ToString("S"));
+        await terminal.WaitForTextAsync(text, node.Local.Id.ToString("S"));
     }
 
     [Fact]
-    public async Task A_live_table_of_more_peers_than_lines_stays_where_it_is()
+    public async Task A_live_table_with_more_peers_than_lines_does_not_scroll()
     {
         await using Network first = await StartAsync(), second = await StartAsync(), third = await StartAsync();
         await second.SyncWithAsync(first.Local.Address, TestContext.Current.CancellationToken);
@@ -118,18 +118,18 @@ public sealed class TopTests
         await using var terminal = await Terminal.OpenAsync(
             120, 6,
             [
-                "dotnet", Programs.Tool, "peers", "--watch", "--network", Places,
+                "dotnet", Programs.Tool, "peers", "--watch", "--network", NetworkName,
                 "--listen", "127.0.0.1:0", "--peer", first.Local.Address.ToString(),
             ]);
-        await terminal.ShowsAsync("3 peers in network", "(2 shown)", "ADDRESS");
+        await terminal.WaitForTextAsync("3 peers in network", "(2 shown)", "ADDRESS");
     }
 
     [Fact]
-    public async Task Status_events_and_peers_tell_of_a_node_whose_process_has_ended()
+    public async Task Status_events_and_peers_report_a_node_whose_process_has_exited()
     {
         await using Network first = await StartAsync("first"), second = await StartAsync("<second>");
         await second.SyncWithAsync(first.Local.Address, TestContext.Current.CancellationToken);
-        string[] options = ["--network", Places, "--listen", "127.0.0.1:0", "--peer", first.Local.Address.ToString(), "--wait", "300s"];
+        string[] options = ["--network", NetworkName, "--listen", "127.0.0.1:0", "--peer", first.Local.Address.ToString(), "--wait", "300s"];
         await UntilAsync(["status", .. options], 0, "The network is healthy.");
         await using var events = ToolProcess.Mosaik(["events", "--follow", "--node-name", "listener", .. options]);
         await events.OutputAsync(static output => output.Contains("<second> joined.", StringComparison.Ordinal), "an event from before it began");
@@ -157,13 +157,13 @@ public sealed class TopTests
                 var call = await ToolCall.RunAsync(arguments);
                 if (call.ExitCode == code && call.Output.Contains(text, StringComparison.Ordinal) && !call.Output.Contains("requests time out", StringComparison.Ordinal))
                     return call;
-                Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Patience, $"still {call}");
+                Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Timeout, $"still {call}");
             }
         }
     }
 
     private static ValueTask<Network> StartAsync(string? name = null) => Network.StartAsync(
-        Places, new NetworkOptions { Name = name, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] }, TestContext.Current.CancellationToken);
+        NetworkName, new NetworkOptions { Name = name, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] }, TestContext.Current.CancellationToken);
 
     private static string[] Top(string address, params string[] options) =>
         ["top", "--network", "e2e-top", "--listen", "127.0.0.1:0", "--peer", address, "--wait", "300s", .. options];
@@ -185,7 +185,7 @@ internal sealed class Terminal : IAsyncDisposable
     }
 
     /// <summary>Waits until the screen shows all <paramref name="texts"/>.</summary>
-    public async Task<string> ShowsAsync(params string[] texts)
+    public async Task<string> WaitForTextAsync(params string[] texts)
     {
         var began = Stopwatch.GetTimestamp();
         while (true)
@@ -193,7 +193,7 @@ internal sealed class Terminal : IAsyncDisposable
             var (_, screen) = await TmuxAsync("capture-pane", "-p");
             if (texts.All(text => screen.Contains(text, StringComparison.Ordinal)))
                 return screen;
-            Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Patience, $"the terminal does not show {string.Join(" and ", texts)}:\n{screen}");
+            Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Timeout, $"the terminal does not show {string.Join(" and ", texts)}:\n{screen}");
             await Task.Delay(100);
         }
     }
@@ -201,12 +201,12 @@ internal sealed class Terminal : IAsyncDisposable
     public Task PressAsync(string key) => TmuxAsync("send-keys", key);
 
     /// <summary>Waits until the program has exited, which closes the terminal.</summary>
-    public async Task EndsAsync()
+    public async Task WaitForExitAsync()
     {
         var began = Stopwatch.GetTimestamp();
         while ((await TmuxAsync("has-session")).Code == 0)
         {
-            Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Patience, "the program does not end");
+            Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Timeout, "the program does not end");
             await Task.Delay(100);
         }
     }

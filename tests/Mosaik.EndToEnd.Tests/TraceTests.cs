@@ -14,17 +14,17 @@ public sealed class TraceTests
     {
         await using var receiver = new OtlpReceiver();
         var (http, udp) = (FreePorts.Tcp(3), FreePorts.Udp(3));
-        using var client = new HttpClient { Timeout = BusyMachine.Patience };
+        using var client = new HttpClient { Timeout = BusyMachine.Timeout };
         await using var first = Run(1);
         await using var second = Run(2);
         await using var third = Run(3);
 
         // Each order has its own trace. Repeat, because an order may arrive before all replicas are connected, or at the leader.
         List<(string Trace, string Replica)> orders = [];
-        var patience = DateTime.UtcNow + BusyMachine.Patience;
+        var deadline = DateTime.UtcNow + BusyMachine.Timeout;
         for (var replica = 1; !orders.Exists(IsComplete); replica = (replica % 3) + 1)
         {
-            if (DateTime.UtcNow > patience)
+            if (DateTime.UtcNow > deadline)
                 throw new TimeoutException($"{string.Join('\n', orders.SelectMany(o => receiver.Of(o.Trace)))}\n{first.Errors}\n{second.Errors}\n{third.Errors}");
             var (more, trace) = (receiver.More, ActivityTraceId.CreateRandom().ToHexString());
             if (!await TryOrderAsync(replica, trace))
@@ -34,7 +34,7 @@ public sealed class TraceTests
             }
 
             orders.Add((trace, $"replica {replica}"));
-            await more.WaitAsync(BusyMachine.Patience);
+            await more.WaitAsync(BusyMachine.Timeout);
         }
 
         // Every replica has applied the order once.

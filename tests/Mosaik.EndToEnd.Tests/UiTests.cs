@@ -27,7 +27,7 @@ public sealed class UiTests
         Assert.Contains("default-src 'none'", page.Headers.GetValues("Content-Security-Policy").Single(), StringComparison.Ordinal);
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
-        limit.CancelAfter(BusyMachine.Patience);
+        limit.CancelAfter(BusyMachine.Timeout);
         await using var events = await client.GetStreamAsync(url + "events", limit.Token);
         using var reader = new StreamReader(events);
         var own = (await first.AddressAsync()).Split('@')[0];
@@ -56,7 +56,7 @@ public sealed class UiTests
     }
 
     [Fact]
-    public async Task A_port_that_is_taken_is_told()
+    public async Task A_port_in_use_is_reported()
     {
         using var other = new System.Net.Sockets.TcpListener(IPAddress.Loopback, 0);
         other.Start();
@@ -67,7 +67,7 @@ public sealed class UiTests
     }
 
     [Fact]
-    public async Task A_browser_shows_a_change_on_another_node_and_takes_no_markup()
+    public async Task A_browser_shows_a_change_on_another_node_and_escapes_markup()
     {
         Assert.SkipWhen(Browser.Path is null, "needs a browser: apt-get install chromium");
         const string network = "e2e-ui-browser";
@@ -97,7 +97,7 @@ internal sealed class Browser : IAsyncDisposable
     private readonly Process _process;
     private readonly string _profile;
     private readonly System.Net.WebSockets.ClientWebSocket _socket = new();
-    private int _asked;
+    private int _lastRequestId;
 
     private Browser(Process process, string profile) => (_process, _profile) = (process, profile);
 
@@ -132,7 +132,7 @@ internal sealed class Browser : IAsyncDisposable
             var value = await EvaluateAsync(expression);
             if (accepts(value))
                 return;
-            Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Patience, $"the page has still:\n{value}");
+            Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Timeout, $"the page has still:\n{value}");
             await Task.Delay(100);
         }
     }
@@ -158,7 +158,7 @@ internal sealed class Browser : IAsyncDisposable
         const string mark = "DevTools listening on ws://";
         string? line;
         do
-            line = await _process.StandardError.ReadLineAsync().WaitAsync(BusyMachine.Patience);
+            line = await _process.StandardError.ReadLineAsync().WaitAsync(BusyMachine.Timeout);
         while (line?.StartsWith(mark, StringComparison.Ordinal) == false);
         Assert.NotNull(line);
         _ = _process.StandardError.ReadToEndAsync(); // drain the pipes, so that the browser never blocks
@@ -175,14 +175,14 @@ internal sealed class Browser : IAsyncDisposable
                 return;
             }
 
-            Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Patience, "the browser has not opened the page");
+            Assert.True(Stopwatch.GetElapsedTime(began) < BusyMachine.Timeout, "the browser has not opened the page");
             await Task.Delay(100);
         }
     }
 
     private async Task<string> EvaluateAsync(string expression)
     {
-        var id = ++_asked;
+        var id = ++_lastRequestId;
         var question = $$$"""{"id":{{{id}}},"method":"Runtime.evaluate","params":{"expression":{{{JsonSerializer.Serialize(expression)}}} }}""";
         await _socket.SendAsync(System.Text.Encoding.UTF8.GetBytes(question), System.Net.WebSockets.WebSocketMessageType.Text, true, default);
         while (true)
@@ -192,7 +192,7 @@ internal sealed class Browser : IAsyncDisposable
             System.Net.WebSockets.WebSocketReceiveResult part;
             do
             {
-                part = await _socket.ReceiveAsync(buffer, default).WaitAsync(BusyMachine.Patience);
+                part = await _socket.ReceiveAsync(buffer, default).WaitAsync(BusyMachine.Timeout);
                 message.Write(buffer, 0, part.Count);
             }
             while (!part.EndOfMessage);

@@ -8,20 +8,20 @@ namespace Mosaik.EndToEnd.Tests;
 public sealed class WebLeaderboardTests
 {
     [Fact]
-    public async Task Every_instance_shows_what_another_was_told()
+    public async Task Every_instance_shows_scores_submitted_to_another()
     {
         var (http, udp) = (FreePorts.Tcp(3), FreePorts.Udp(3));
-        using var client = new HttpClient { Timeout = BusyMachine.Patience };
+        using var client = new HttpClient { Timeout = BusyMachine.Timeout };
         await using var servers = ToolProcess.Sample("WebLeaderboard", "--HttpPort", $"{http}", "--UdpPort", $"{udp}");
         using var one = await LiveAsync(1);
         using var two = await LiveAsync(2);
 
         await PutAsync(1, "ann", 70);
         await PutAsync(2, "<script>alert(1)</script>", 90);
-        await SeesAsync(one, "&lt;script&gt;alert(1)&lt;/script&gt;", "90", "ann", "70");
-        await SeesAsync(two, "&lt;script&gt;alert(1)&lt;/script&gt;", "90", "ann", "70");
+        await WaitForCellsAsync(one, "&lt;script&gt;alert(1)&lt;/script&gt;", "90", "ann", "70");
+        await WaitForCellsAsync(two, "&lt;script&gt;alert(1)&lt;/script&gt;", "90", "ann", "70");
         await PutAsync(3, "ann", 100);
-        await SeesAsync(one, "ann", "100", "&lt;script&gt;alert(1)&lt;/script&gt;", "90");
+        await WaitForCellsAsync(one, "ann", "100", "&lt;script&gt;alert(1)&lt;/script&gt;", "90");
 
         using var refused = await client.PutAsJsonAsync(UrlOf(1, "scores"), new Score("ann", -1));
         Assert.Equal(HttpStatusCode.BadRequest, refused.StatusCode);
@@ -38,7 +38,7 @@ public sealed class WebLeaderboardTests
         // Opens the page's event stream, and retries until the server is up.
         async Task<StreamReader> LiveAsync(int instance)
         {
-            for (var patience = DateTime.UtcNow + BusyMachine.Patience; DateTime.UtcNow < patience; await Task.Delay(100))
+            for (var deadline = DateTime.UtcNow + BusyMachine.Timeout; DateTime.UtcNow < deadline; await Task.Delay(100))
             {
                 try
                 {
@@ -55,7 +55,7 @@ public sealed class WebLeaderboardTests
     }
 
     [Fact]
-    public async Task A_browser_shows_what_another_instance_was_told_and_takes_no_markup()
+    public async Task A_browser_shows_scores_submitted_to_another_instance_and_escapes_markup()
     {
         Assert.SkipWhen(Browser.Path is null, "needs a browser: apt-get install chromium");
         const string markup = "<b>not bold</b>";
@@ -63,7 +63,7 @@ public sealed class WebLeaderboardTests
         await using var servers = ToolProcess.Sample("WebLeaderboard", "--HttpPort", $"{http}", "--UdpPort", $"{udp}");
         await servers.OutputAsync(output => output.Contains($"Now listening on: http://127.0.0.1:{http + 1}", StringComparison.Ordinal), "its address");
         await using var browser = await Browser.OpenAsync($"http://127.0.0.1:{http + 1}/");
-        using var client = new HttpClient { Timeout = BusyMachine.Patience };
+        using var client = new HttpClient { Timeout = BusyMachine.Timeout };
         await servers.OutputAsync(output => output.Contains($"Now listening on: http://127.0.0.1:{http + 2}", StringComparison.Ordinal), "its address");
         await PutScoreAsync(client, new Uri($"http://127.0.0.1:{http + 2}/scores"), new Score(markup, 90));
         await browser.UntilAsync("document.getElementById('rows').innerText", text => text.StartsWith(markup + "\t90\t", StringComparison.Ordinal));
@@ -88,10 +88,10 @@ public sealed class WebLeaderboardTests
     }
 
     /// <summary>Reads events until the table cells of an event equal <paramref name="cells"/>, ignoring the time column.</summary>
-    private static async Task SeesAsync(StreamReader live, params string[] cells)
+    private static async Task WaitForCellsAsync(StreamReader live, params string[] cells)
     {
-        using var patience = new CancellationTokenSource(BusyMachine.Patience);
-        while (await live.ReadLineAsync(patience.Token) is { } line)
+        using var deadline = new CancellationTokenSource(BusyMachine.Timeout);
+        while (await live.ReadLineAsync(deadline.Token) is { } line)
         {
             string[] found = [.. line.Split("<td>").Skip(1).Select(static cell => cell.Split("</td>")[0]).Where(static (_, i) => i % 3 != 2)];
             if (found.SequenceEqual(cells))

@@ -56,7 +56,7 @@ public sealed class DataBrowserTests
     }
 
     [Fact]
-    public async Task Keys_values_and_the_search_stay_text()
+    public async Task Keys_values_and_the_search_term_are_html_escaped()
     {
         const string Markup = "\"><b>x</b>";
         await using var app = await StartAsync();
@@ -106,8 +106,8 @@ public sealed class DataBrowserTests
         builder.WebHost.UseTestServer();
         builder.Logging.ClearProviders();
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "1")]);
-        builder.Services.AddMosaik("browser", Hosts.Curt).AddMap<int, Person>("people", Patient).AddMap<int, int>("hidden").AddPriorityQueue<int, string, bool>("queue", Patient)
-            .AddMap<string, Person>("json", static options => Patient(options) with { Format = DatumFormat.Json() });
+        builder.Services.AddMosaik("browser", Hosts.FastShutdown).AddMap<int, Person>("people", WithLongTimeout).AddMap<int, int>("hidden").AddPriorityQueue<int, string, bool>("queue", WithLongTimeout)
+            .AddMap<string, Person>("json", static options => WithLongTimeout(options) with { Format = DatumFormat.Json() });
         builder.Services.AddAuthorization().AddAuthentication().AddBearerToken();
         var app = builder.Build();
         string[] names = ["people", "json", "queue", "misspelled"];
@@ -118,7 +118,7 @@ public sealed class DataBrowserTests
         await app.StartAsync();
         return app;
 
-        static CollectionOptions Patient(CollectionOptions options) => options with { WriteTimeout = BusyMachine.Patience };
+        static CollectionOptions WithLongTimeout(CollectionOptions options) => options with { WriteTimeout = BusyMachine.Timeout };
     }
 
     public sealed record Person(string Name, int Points);

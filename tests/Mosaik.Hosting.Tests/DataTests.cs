@@ -23,7 +23,7 @@ public sealed class DataTests : IDisposable
             var group = host.Services.GetRequiredService<Group<int, Unit, int, int>>();
             await group.When.Online();
             Assert.Equal(run * 5, (await group.ExecuteAsync(5)).Reply);
-            await Hosts.EndAsync(host);
+            await Hosts.StopAsync(host);
         }
 
         var folders = Directory.GetDirectories(Path.Combine(_data.FullName, "groups"));
@@ -40,7 +40,7 @@ public sealed class DataTests : IDisposable
             (await Hosts.CheckAsync(older, "ready")).Entries["mosaik-ready"].Description);
 
         IHost Build() => Hosts.Build(
-            static s => s.AddMosaik("shop", Hosts.Curt).AddGroup("counter", static _ => new Counter(), Hosts.Alone).AddMap<string, int>("stock"),
+            static s => s.AddMosaik("shop", Hosts.FastShutdown).AddGroup("counter", static _ => new Counter(), Hosts.FastElection).AddMap<string, int>("stock"),
             "DataDirectory=" + _data.FullName, "Groups:counter:Key=" + Hosts.GroupKey, "Groups:counter:Safety=Majority:1");
     }
 
@@ -48,11 +48,11 @@ public sealed class DataTests : IDisposable
     public async Task Readiness_says_which_voters_are_missing()
     {
         using var host = Hosts.Build(
-            static s => s.AddMosaik("shop", Hosts.Curt).AddGroup("jobs", key: GroupKey.Generate()).AddMap<string, int>("stock"),
+            static s => s.AddMosaik("shop", Hosts.FastShutdown).AddGroup("jobs", key: GroupKey.Generate()).AddMap<string, int>("stock"),
             "Groups:jobs:Safety=Majority:3:10", "Collections:stock:Safety=Majority:3", "Collections:stock:AllowBootstrap=no");
         await host.StartAsync();
         var (jobs, stock) = (host.Services.GetRequiredService<Group<Unit, Unit, Unit>>(), host.Services.GetRequiredService<Map<string, int>>());
-        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        using var patience = new CancellationTokenSource(BusyMachine.Timeout);
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
         while (jobs.MissingVoters is null || stock.MissingVoters is null)
             await timer.WaitForNextTickAsync(patience.Token);
@@ -65,22 +65,22 @@ public sealed class DataTests : IDisposable
     }
 
     [Fact]
-    public async Task Settings_say_what_is_kept_and_where()
+    public async Task Settings_control_persistence_and_data_directories()
     {
         var (one, two) = (SecretKey.FromText("one").PeerId, SecretKey.FromText("two").PeerId);
         (GroupOptions? group, CollectionOptions? collection) = (null, null);
         var host = Hosts.Build(
             s =>
             {
-                s.AddMosaik("shop", Hosts.Curt).AddGroup("jobs", o => group = o, GroupKey.Generate()).AddMap<string, int>("stock", o => collection = o);
-                s.AddKeyedMosaik("groups", configure: Hosts.Curt);
-                s.AddKeyedMosaik("apart", configure: Hosts.Curt);
+                s.AddMosaik("shop", Hosts.FastShutdown).AddGroup("jobs", o => group = o, GroupKey.Generate()).AddMap<string, int>("stock", o => collection = o);
+                s.AddKeyedMosaik("groups", configure: Hosts.FastShutdown);
+                s.AddKeyedMosaik("apart", configure: Hosts.FastShutdown);
             },
             "DataDirectory=" + _data.FullName, "Networks:apart:DataDirectory=" + Path.Combine(_data.FullName, "elsewhere"),
             "Networks:groups:Listen=127.0.0.1:0", "Networks:apart:Listen=127.0.0.1:0",
             $"Groups:jobs:Safety=strict: {one}, {two}", "Groups:jobs:Stored=yes", "Groups:jobs:AllowBootstrap=false", "Collections:stock:Stored=false");
         await host.StartAsync();
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
 
         Assert.Equal((Safety.Strict(one, two), true, false), (group!.Safety, group.IsStored, group.AllowBootstrap));
         Assert.Equal((false, true), (collection!.IsStored, collection.AllowBootstrap));
@@ -95,12 +95,12 @@ public sealed class DataTests : IDisposable
     {
         (GroupOptions? group, CollectionOptions? collection) = (null, null);
         var host = Hosts.Build(
-            s => s.AddMosaik("shop", Hosts.Curt)
+            s => s.AddMosaik("shop", Hosts.FastShutdown)
                 .AddGroup("jobs", o => group = o, GroupKey.Generate())
                 .AddMap<string, int>("stock", o => collection = o),
             [.. names.SelectMany(static name => (string[])[$"Groups:jobs:{name}=false", $"Collections:stock:{name}=false"])]);
         await host.StartAsync();
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
 
         Assert.Equal((false, false), (group!.AllowBootstrap, collection!.AllowBootstrap));
     }
@@ -109,11 +109,11 @@ public sealed class DataTests : IDisposable
     public async Task A_setting_that_contradicts_its_former_name_is_rejected()
     {
         var host = Hosts.Build(
-            static s => s.AddMosaik("shop", Hosts.Curt).AddMap<string, int>("stock"),
+            static s => s.AddMosaik("shop", Hosts.FastShutdown).AddMap<string, int>("stock"),
             "Collections:stock:AllowBootstrap=true", "Collections:stock:MayFound=false");
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(
             () => host.StartAsync(TestContext.Current.CancellationToken));
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
 
         Assert.StartsWith("Mosaik:Collections:stock:AllowBootstrap contradicts MayFound", error.Message, StringComparison.Ordinal);
     }

@@ -24,7 +24,7 @@ public sealed class FormatTests
         var host = Hosts.Build(
             services =>
             {
-                var mosaik = services.AddMosaik("shop", Hosts.Curt).AddRegister<Stock>("stock");
+                var mosaik = services.AddMosaik("shop", Hosts.FastShutdown).AddRegister<Stock>("stock");
                 if (hasWebOptions)
                     mosaik.UseFormat(DatumFormat.Json(JsonSerializerOptions.Web));
             },
@@ -33,13 +33,13 @@ public sealed class FormatTests
         var stock = host.Services.GetRequiredService<Register<Stock>>();
         await stock.WriteAsync(new Stock(3));
         Assert.Equal(stored, Encoding.UTF8.GetString(stock.State.Items[0].Part(0)));
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Theory, InlineData("Format=xml", "must be Json or Postcard"), InlineData("Format=Postcard", "the program calls UseFormat with json")]
     public async Task A_wrong_format_stops_the_start(string setting, string message)
     {
-        using var host = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).UseFormat(DatumFormat.Json()), setting);
+        using var host = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown).UseFormat(DatumFormat.Json()), setting);
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(() => host.StartAsync());
         Assert.Contains(message, error.Message, StringComparison.Ordinal);
     }
@@ -50,7 +50,7 @@ public sealed class FormatTests
         var host = Hosts.Build(
             static services =>
             {
-                services.AddLogging().AddMosaik("shop", Hosts.Curt).UseFormat(new Unusable()).AddRateLimits().AddGroup("jobs");
+                services.AddLogging().AddMosaik("shop", Hosts.FastShutdown).UseFormat(new Unusable()).AddRateLimits().AddGroup("jobs");
                 services.AddSignalR().AddMosaik();
                 services.AddHybridCache().AddMosaik();
                 services.AddMosaikCache();
@@ -62,7 +62,7 @@ public sealed class FormatTests
         _ = host.Services.GetRequiredService<HybridCache>();
         _ = host.Services.GetRequiredService<HubLifetimeManager<Hub>>();
         _ = host.Services.GetRequiredService<IDataProtectionProvider>().CreateProtector("test").Protect("text");
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     public sealed record Stock(int Count);

@@ -30,25 +30,25 @@ public sealed class HostTests
         await first.Services.GetRequiredService<Producer<Sale>>().WriteAsync(new Sale("apple", 2), TestContext.Current.CancellationToken);
         Assert.Equal(new Sale("apple", 2), await second.Services.GetRequiredService<Consumer<Sale>>().ReadAsync(TestContext.Current.CancellationToken));
 
-        await Hosts.EndAsync(second);
-        await Hosts.EndAsync(first);
+        await Hosts.StopAsync(second);
+        await Hosts.StopAsync(first);
     }
 
     [Fact]
-    public async Task A_service_that_is_made_before_the_host_starts_gets_a_group_that_answers()
+    public async Task A_service_created_before_the_host_starts_gets_a_working_group()
     {
         using var host = Hosts.Build(
             static s =>
             {
-                s.AddSingleton<Counting>();
-                s.AddHostedService(static p => p.GetRequiredService<Counting>()); // before the node
+                s.AddSingleton<CountingService>();
+                s.AddHostedService(static p => p.GetRequiredService<CountingService>()); // before the node
                 s.AddMosaik("shop").AddGroup("counter", static _ => new Counter());
             },
             "Groups:counter:Key=" + Hosts.GroupKey);
         await host.StartAsync(TestContext.Current.CancellationToken);
 
-        Assert.Equal(5, await host.Services.GetRequiredService<Counting>().Total.Task.WaitAsync(BusyMachine.Patience));
-        await Hosts.EndAsync(host);
+        Assert.Equal(5, await host.Services.GetRequiredService<CountingService>().Total.Task.WaitAsync(BusyMachine.Timeout));
+        await Hosts.StopAsync(host);
     }
 
     [Fact]
@@ -75,12 +75,12 @@ public sealed class HostTests
 
         await host.Services.GetRequiredService<Network>().DisposeAsync();
         Assert.Equal(HealthStatus.Unhealthy, (await Hosts.CheckAsync(host, "live")).Status);
-        await Hosts.EndAsync(other);
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(other);
+        await Hosts.StopAsync(host);
     }
 
     [Fact]
-    public async Task A_group_whose_machine_has_failed_is_not_said_to_wait_for_a_leader()
+    public async Task A_failed_state_machine_is_reported_as_stopped_and_not_as_waiting_for_a_leader()
     {
         using var host = Hosts.Build(
             static s => s.AddMosaik("shop").AddGroup("counter", static _ => new Counter { Fails = true }),
@@ -95,13 +95,13 @@ public sealed class HostTests
         Assert.StartsWith(
             "The group \"counter\" has stopped on this node: it failed with ", ready.Entries["mosaik-ready"].Description, StringComparison.Ordinal);
         Assert.Equal(HealthStatus.Healthy, (await Hosts.CheckAsync(host, "live")).Status); // a restart would apply the same command
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Fact]
     public async Task A_host_that_is_stopped_while_its_node_starts_leaves_none_behind()
     {
-        var lines = new Lines();
+        var lines = new CapturedLog();
         using var stop = new CancellationTokenSource();
         using var mute = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
         mute.Start();
@@ -125,7 +125,7 @@ public sealed class HostTests
     [Fact]
     public async Task A_leader_only_service_runs_on_one_node_and_moves_with_the_leadership()
     {
-        var runs = new Runs();
+        var runs = new JobTracker();
         var first = Build();
         await first.StartAsync(TestContext.Current.CancellationToken);
         await runs.RunsInAsync(first);
@@ -136,9 +136,9 @@ public sealed class HostTests
         // On a busy machine, leadership may already have moved.
         var leader = await runs.RunsInOneAsync();
         var follower = leader == first ? second : first;
-        await Hosts.EndAsync(leader);
+        await Hosts.StopAsync(leader);
         await runs.RunsInAsync(follower);
-        await Hosts.EndAsync(follower);
+        await Hosts.StopAsync(follower);
         await runs.RunsInAsync();
 
         IHost Build(params string[] settings)
@@ -157,9 +157,9 @@ public sealed class HostTests
     }
 
     [Fact]
-    public async Task A_leader_only_service_that_has_not_started_when_the_lead_is_lost_gives_up()
+    public async Task A_leader_only_service_cancels_its_start_when_leadership_is_lost()
     {
-        var starting = new Starting();
+        var starting = new StartSignals();
         using var host = Hosts.Build(
             s =>
             {
@@ -171,7 +171,7 @@ public sealed class HostTests
         await starting.HasBegun.Task;
         await host.Services.GetRequiredService<Group<Unit, Unit, Unit>>().DisposeAsync();
         await starting.HasEnded.Task;
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Fact]
@@ -194,7 +194,7 @@ public sealed class HostTests
         var log = host.Services.GetRequiredService<Map<string, int>>();
         await log.When.Online();
         await log.SetAsync("opened", 1);
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Fact]
@@ -216,7 +216,7 @@ public sealed class HostTests
         await shop.SetAsync("apple", 1);
         await audit.SetAsync("apple", 2);
         Assert.Equal((1, 2), (shop["apple"], audit["apple"]));
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Fact]

@@ -34,17 +34,17 @@ internal static class Hosts
         host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(r => r.Tags.Contains(tag));
 
     /// <summary>Speeds up the first election of a single-member group.</summary>
-    public static GroupOptions Alone(GroupOptions options) => options with
+    public static GroupOptions FastElection(GroupOptions options) => options with
     {
         Consensus = new ConsensusOptions { BootstrapDelay = TimeSpan.FromMilliseconds(1), ElectionTimeout = TimeSpan.FromMilliseconds(700) },
     };
 
     /// <summary>Skips the wait that lets a leave notification reach peers at shutdown.</summary>
-    public static NetworkOptions Curt(NetworkOptions options) =>
+    public static NetworkOptions FastShutdown(NetworkOptions options) =>
         options with { Discovery = options.Discovery with { GracefulDepartureWindow = TimeSpan.Zero } };
 
     /// <summary>Stops and disposes a host.</summary>
-    public static async Task EndAsync(IHost host)
+    public static async Task StopAsync(IHost host)
     {
         await host.StopAsync();
         host.Dispose();

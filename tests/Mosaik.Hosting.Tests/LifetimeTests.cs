@@ -21,34 +21,34 @@ public sealed class LifetimeTests
     {
         using var mute = new TcpListener(IPAddress.Loopback, 0);
         mute.Start();
-        var stands = new FakeTimeProvider(DateTimeOffset.UtcNow); // no timeout can expire
+        var frozenClock = new FakeTimeProvider(DateTimeOffset.UtcNow); // no timeout can expire
         using var host = Hosts.Build(
-            s => s.AddMosaik("shop", o => Hosts.Curt(o) with { TimeProvider = stands }),
+            s => s.AddMosaik("shop", o => Hosts.FastShutdown(o) with { TimeProvider = frozenClock }),
             [$"Relays=http://{mute.LocalEndpoint}", .. isRelayOnly ? (string[])["RelayOnly=on", "Listen="] : []]);
-        await host.StartAsync().WaitAsync(BusyMachine.Patience);
+        await host.StartAsync().WaitAsync(BusyMachine.Timeout);
 
         var ready = (await Hosts.CheckAsync(host, "ready")).Entries["mosaik-ready"];
         Assert.Equal((status, description), (ready.Status, ready.Description));
-        var end = Hosts.EndAsync(host);
+        var end = Hosts.StopAsync(host);
         while (await Task.WhenAny(end, Task.Delay(10)) != end)
-            stands.Advance(TimeSpan.FromSeconds(1));
+            frozenClock.Advance(TimeSpan.FromSeconds(1));
         await end;
     }
 
     [Fact]
-    public async Task A_host_that_is_told_to_end_while_it_starts_does_not_throw()
+    public async Task A_host_that_is_stopped_while_it_starts_does_not_throw()
     {
         IHost? host = null;
         host = Hosts.Build(s => s.AddMosaik("shop", options =>
         {
             host!.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication(); // as SIGTERM does
-            return Hosts.Curt(options);
+            return Hosts.FastShutdown(options);
         }).AddMap<string, int>("stock"));
         Task? network = null;
         host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopped.Register(
             () => network = host.Services.GetRequiredService<Network>().Completion);
 
-        await host.RunAsync().WaitAsync(BusyMachine.Patience);
+        await host.RunAsync().WaitAsync(BusyMachine.Timeout);
         Assert.True(network?.IsCompletedSuccessfully);
     }
 
@@ -64,7 +64,7 @@ public sealed class LifetimeTests
                     if (step.StartsWith("stop", StringComparison.Ordinal))
                         sums.Add((await p.GetRequiredService<Group<int, Unit, int, int>>().ExecuteAsync(1, token)).Reply);
                 }));
-                s.AddMosaik("shop").AddGroup("counter", static _ => new Counter(), Hosts.Alone);
+                s.AddMosaik("shop").AddGroup("counter", static _ => new Counter(), Hosts.FastElection);
             },
             Key);
         await host.StartAsync();
@@ -77,36 +77,36 @@ public sealed class LifetimeTests
     }
 
     [Fact]
-    public async Task The_node_leaves_within_the_time_out_though_a_service_does_not_stop()
+    public async Task The_node_leaves_within_the_timeout_even_if_a_service_does_not_stop()
     {
-        var (time, lines) = (new FakeTimeProvider(), new Lines());
-        TaskCompletionSource hangs = new(), goesOn = new();
+        var (time, lines) = (new FakeTimeProvider(), new CapturedLog());
+        TaskCompletionSource hangs = new(), resume = new();
         using var host = Hosts.Build(s =>
         {
             s.AddSingleton<TimeProvider>(time).AddSingleton<ILoggerProvider>(lines);
-            s.Configure<HostOptions>(static o => o.ShutdownTimeout = BusyMachine.Patience);
-            s.AddHostedService(_ => new Scripted((step, _) => step == "stop" && hangs.TrySetResult() ? goesOn.Task : Task.CompletedTask));
-            s.AddMosaik("shop", Hosts.Curt);
+            s.Configure<HostOptions>(static o => o.ShutdownTimeout = BusyMachine.Timeout);
+            s.AddHostedService(_ => new Scripted((step, _) => step == "stop" && hangs.TrySetResult() ? resume.Task : Task.CompletedTask));
+            s.AddMosaik("shop", Hosts.FastShutdown);
         });
         await host.StartAsync();
         var network = host.Services.GetRequiredService<Network>();
         var stopped = host.StopAsync();
         await hangs.Task;
 
-        time.Advance(BusyMachine.Patience - TimeSpan.FromSeconds(3));
+        time.Advance(BusyMachine.Timeout - TimeSpan.FromSeconds(3));
         Assert.True(network.Local.IsOnline);
         time.Advance(TimeSpan.FromSeconds(1));
-        await network.Completion.WaitAsync(BusyMachine.Patience);
-        Assert.Contains("The node leaves the network now", Assert.Single(lines.Alarms), StringComparison.Ordinal);
-        goesOn.SetResult();
+        await network.Completion.WaitAsync(BusyMachine.Timeout);
+        Assert.Contains("The node leaves the network now", Assert.Single(lines.Warnings), StringComparison.Ordinal);
+        resume.SetResult();
         await stopped;
     }
 
     [Fact]
-    public async Task While_other_services_take_their_time_to_stop_another_node_does_the_leaders_work()
+    public async Task Leadership_moves_to_another_node_while_slow_services_are_still_stopping()
     {
-        var runs = new Runs();
-        var goesOn = new TaskCompletionSource();
+        var runs = new JobTracker();
+        var resume = new TaskCompletionSource();
         var first = Build();
         await first.StartAsync();
         var second = Build("Peers=" + Hosts.AddressOf(first));
@@ -116,13 +116,13 @@ public sealed class LifetimeTests
         var leader = await runs.RunsInOneAsync();
         var follower = leader == first ? second : first;
 
-        var stopped = Hosts.EndAsync(leader);
-        await runs.RunsInAsync(follower).WaitAsync(BusyMachine.Patience);
+        var stopped = Hosts.StopAsync(leader);
+        await runs.RunsInAsync(follower).WaitAsync(BusyMachine.Timeout);
         await GroupOf(leader).When.LeaderIs(follower.Services.GetRequiredService<Network>().Local.Id);
         Assert.Equal(4, (await GroupOf(leader).ExecuteOnceAsync(4)).Reply); // it is still a member
-        goesOn.SetResult();
+        resume.SetResult();
         await stopped;
-        await Hosts.EndAsync(follower);
+        await Hosts.StopAsync(follower);
 
         static Group<int, Unit, int, int> GroupOf(IHost host) => host.Services.GetRequiredService<Group<int, Unit, int, int>>();
 
@@ -134,7 +134,7 @@ public sealed class LifetimeTests
                 {
                     s.AddSingleton(runs).AddSingleton(_ => new Owner(host!)); // resolved only after the host has started
                     s.Configure<HostOptions>(static o => o.ShutdownTimeout = Timeout.InfiniteTimeSpan);
-                    s.AddHostedService(_ => new Scripted((step, _) => step == "stop" ? goesOn.Task : Task.CompletedTask));
+                    s.AddHostedService(_ => new Scripted((step, _) => step == "stop" ? resume.Task : Task.CompletedTask));
                     s.AddMosaik("shop").AddGroup("counter", static _ => new Counter(), static o => o with { RepeatableCalls = true })
                         .AddLeaderOnly<Job>("counter");
                 },

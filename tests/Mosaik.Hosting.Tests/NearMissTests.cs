@@ -25,31 +25,31 @@ public sealed class NearMissTests
     [InlineData("""{ "Mosaic": { "Tiles": 3 }, "MOSAIK_LOG": "debug", "Music": { "Key": "C" } }""", null)]
     public async Task A_near_miss_is_named_without_its_value_and_the_host_starts(string json, string? warning)
     {
-        var alarms = await AlarmsAsync(json, "127.0.0.1:0");
+        var warnings = await WarningsAsync(json, "127.0.0.1:0");
 
         if (warning is null)
-            Assert.Empty(alarms);
+            Assert.Empty(warnings);
         else
-            Assert.StartsWith($"The configuration entry {warning}", Assert.Single(alarms), StringComparison.Ordinal);
-        Assert.DoesNotContain(alarms, static line => line.Contains("sesame", StringComparison.Ordinal));
+            Assert.StartsWith($"The configuration entry {warning}", Assert.Single(warnings), StringComparison.Ordinal);
+        Assert.DoesNotContain(warnings, static line => line.Contains("sesame", StringComparison.Ordinal));
     }
 
     [Theory]
     [InlineData("{ }", "0.0.0.0:0", true), InlineData("{ }", "", true), InlineData("{ }", "127.0.0.1:0", false)]
     [InlineData("""{ "Mosaik": { "Key": "sesame sesame sesame" } }""", "0.0.0.0:0", false)]
     public async Task A_node_that_other_hosts_can_reach_warns_if_it_has_no_key(string json, string listen, bool warns) =>
-        Assert.Equal(warns, (await AlarmsAsync(json, listen)).Any(static line => line.Contains("has no network key", StringComparison.Ordinal)));
+        Assert.Equal(warns, (await WarningsAsync(json, listen)).Any(static line => line.Contains("has no network key", StringComparison.Ordinal)));
 
-    private static async Task<string[]> AlarmsAsync(string json, string listen)
+    private static async Task<string[]> WarningsAsync(string json, string listen)
     {
-        using var lines = new Lines();
+        using var lines = new CapturedLog();
         using var file = new MemoryStream(Encoding.UTF8.GetBytes(json));
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Configuration.AddConfiguration(new ConfigurationBuilder().AddInMemoryCollection([new("Mosaik:Listen", listen)]).Build()).AddJsonStream(file);
-        builder.Services.AddSingleton<ILoggerProvider>(lines).AddMosaik("shop", Hosts.Curt);
+        builder.Services.AddSingleton<ILoggerProvider>(lines).AddMosaik("shop", Hosts.FastShutdown);
         var host = builder.Build();
         await host.StartAsync();
-        await Hosts.EndAsync(host);
-        return [.. lines.Alarms];
+        await Hosts.StopAsync(host);
+        return [.. lines.Warnings];
     }
 }

@@ -81,7 +81,7 @@ public sealed class PageTests
     }
 
     [Fact]
-    public async Task Page_and_health_check_say_the_same_sentence_and_an_open_page_lets_the_host_stop()
+    public async Task Dashboard_and_health_check_agree_and_an_open_dashboard_does_not_block_shutdown()
     {
         await using var app = await StartAsync();
         var other = await Network.StartAsync("page", new NetworkOptions { Name = "audit-1", BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
@@ -101,11 +101,11 @@ public sealed class PageTests
         Assert.Contains(state.RootElement.GetProperty("nodes").EnumerateArray(), static node => node.GetProperty("label").ValueEquals("web-1"));
 
         await app.StopAsync();
-        await events.ReadToEndAsync().WaitAsync(BusyMachine.Patience);
+        await events.ReadToEndAsync().WaitAsync(BusyMachine.Timeout);
 
         static async Task UntilAsync(StreamReader events, string text)
         {
-            using var patience = new CancellationTokenSource(BusyMachine.Patience);
+            using var patience = new CancellationTokenSource(BusyMachine.Timeout);
             while (Assert.IsType<string>(await events.ReadLineAsync(patience.Token)) is var line && !line.Contains(text, StringComparison.Ordinal))
                 Assert.True(line.Length == 0 || line.StartsWith("data: {", StringComparison.Ordinal), line);
         }
@@ -117,7 +117,7 @@ public sealed class PageTests
         builder.WebHost.UseTestServer();
         builder.Logging.ClearProviders();
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Name", "web-1")]);
-        builder.Services.AddMosaik("page", Hosts.Curt).AddNetworkHealthCheck();
+        builder.Services.AddMosaik("page", Hosts.FastShutdown).AddNetworkHealthCheck();
         builder.Services.AddAuthorization().AddAuthentication().AddBearerToken();
         var app = builder.Build();
         app.MapMosaikUi("/own");

@@ -22,7 +22,7 @@ internal sealed class Counter : IStateMachine<int, Unit, int, int>
 }
 
 /// <summary>Has a group injected before the host starts, and uses it at once.</summary>
-internal sealed class Counting(Group<int, Unit, int, int> group) : BackgroundService
+internal sealed class CountingService(Group<int, Unit, int, int> group) : BackgroundService
 {
     public TaskCompletionSource<int> Total { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -53,7 +53,7 @@ internal sealed class Scripted(Func<string, CancellationToken, Task> step) : IHo
 }
 
 /// <summary>Tracks the hosts in which <see cref="Job"/> is running.</summary>
-internal sealed class Runs
+internal sealed class JobTracker
 {
     private readonly Lock _lock = new();
     private readonly List<IHost> _running = [];
@@ -75,10 +75,10 @@ internal sealed class Runs
         lock (_lock)
         {
             _waiting.Add((isMet, met));
-            Tell();
+            NotifyWaiters();
         }
 
-        return met.Task.WaitAsync(BusyMachine.Patience);
+        return met.Task.WaitAsync(BusyMachine.Timeout);
     }
 
     private void Change(IHost host, Action<List<IHost>, IHost> change)
@@ -86,11 +86,11 @@ internal sealed class Runs
         lock (_lock)
         {
             change(_running, host);
-            Tell();
+            NotifyWaiters();
         }
     }
 
-    private void Tell()
+    private void NotifyWaiters()
     {
         foreach (var (_, met) in _waiting.Where(w => w.IsMet(_running)))
             met.TrySetResult([.. _running]);
@@ -101,7 +101,7 @@ internal sealed class Runs
 internal sealed record Owner(IHost Host);
 
 /// <summary>Runs until it is stopped.</summary>
-internal sealed class Job(Runs runs, Owner owner) : BackgroundService
+internal sealed class Job(JobTracker runs, Owner owner) : BackgroundService
 {
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -118,7 +118,7 @@ internal sealed class Job(Runs runs, Owner owner) : BackgroundService
 }
 
 /// <summary>Signals when <see cref="SlowStart"/> enters and leaves its start method.</summary>
-internal sealed class Starting
+internal sealed class StartSignals
 {
     public TaskCompletionSource HasBegun { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -126,7 +126,7 @@ internal sealed class Starting
 }
 
 /// <summary>A hosted service whose start blocks until it is cancelled.</summary>
-internal sealed class SlowStart(Starting starting) : IHostedService
+internal sealed class SlowStart(StartSignals starting) : IHostedService
 {
     public async Task StartAsync(CancellationToken cancellationToken)
     {

@@ -14,10 +14,10 @@ namespace Mosaik.Hosting.Tests;
 public sealed class ReadinessTests
 {
     [Fact]
-    public async Task A_collection_on_the_injected_network_counts_and_a_setting_opts_a_part_out()
+    public async Task A_collection_on_the_injected_network_affects_readiness_and_a_setting_can_opt_out()
     {
         using var host = Hosts.Build(
-            static s => s.AddMosaik("shop", Hosts.Curt).AddMap<string, int>("optional"), "Replicas=3", "Collections:optional:AffectsReadiness=false");
+            static s => s.AddMosaik("shop", Hosts.FastShutdown).AddMap<string, int>("optional"), "Replicas=3", "Collections:optional:AffectsReadiness=false");
         await host.StartAsync();
         Assert.Equal(HealthStatus.Healthy, (await Hosts.CheckAsync(host, "ready")).Status);
 
@@ -25,20 +25,20 @@ public sealed class ReadinessTests
         var report = await Hosts.CheckAsync(host, "ready");
         Assert.Equal(HealthStatus.Unhealthy, report.Status);
         Assert.StartsWith("The set \"own\" ", report.Entries["mosaik-ready"].Description, StringComparison.Ordinal);
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Theory, InlineData(false), InlineData(true)]
     public async Task A_replica_is_not_ready_before_its_configuration_has_the_live_settings(bool catchesUpBeforeStart)
     {
-        using var first = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).AddMap<string, string>("settings"), "Replicas=1");
+        using var first = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown).AddMap<string, string>("settings"), "Replicas=1");
         await first.StartAsync();
         await first.Services.GetRequiredService<Map<string, string>>().SetAsync("Checkout:Enabled", "false");
 
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "1"), new("Mosaik:Peers", Hosts.AddressOf(first))])
             .AddMosaik(configure: static options => options with { AllowBootstrap = false });
-        var mosaik = builder.Services.AddMosaik("shop", Hosts.Curt);
+        var mosaik = builder.Services.AddMosaik("shop", Hosts.FastShutdown);
         if (catchesUpBeforeStart)
             mosaik.AddMap<string, string>("settings", static options => options with { AllowBootstrap = false });
         using var second = builder.Build();
@@ -46,7 +46,7 @@ public sealed class ReadinessTests
             await BusyMachine.UntilAsync(() => second.Services.GetRequiredService<Map<string, string>>().Count == 1);
         using var release = new ManualResetEventSlim();
         using var slowListener = ((IConfiguration)builder.Configuration).GetReloadToken()
-            .RegisterChangeCallback(_ => release.Wait(BusyMachine.Patience), null);
+            .RegisterChangeCallback(_ => release.Wait(BusyMachine.Timeout), null);
         await second.StartAsync();
         try
         {
@@ -60,20 +60,20 @@ public sealed class ReadinessTests
 
         await BusyMachine.UntilAsync(async () => (await Hosts.CheckAsync(second, "ready")).Status == HealthStatus.Healthy);
         Assert.Equal("false", builder.Configuration["Checkout:Enabled"]);
-        await Hosts.EndAsync(second);
-        await Hosts.EndAsync(first);
+        await Hosts.StopAsync(second);
+        await Hosts.StopAsync(first);
     }
 
     [Fact]
     public async Task The_first_replica_of_a_release_with_Data_Protection_is_ready_and_answers_503()
     {
-        using var old = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).AddMap<string, int>("stock"), "Replicas=2", "Key=" + Hosts.GroupKey);
+        using var old = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown).AddMap<string, int>("stock"), "Replicas=2", "Key=" + Hosts.GroupKey);
         await old.StartAsync();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseTestServer();
         builder.Configuration.AddInMemoryCollection(
             [new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "2"), new("Mosaik:Key", Hosts.GroupKey), new("Mosaik:Peers", Hosts.AddressOf(old))]);
-        builder.Services.AddRouting().AddMosaik("shop", Hosts.Curt).AddMap<string, int>("stock");
+        builder.Services.AddRouting().AddMosaik("shop", Hosts.FastShutdown).AddMap<string, int>("stock");
         builder.Services.AddDataProtection().PersistKeysToMosaik(configure: static options => options with { IsStored = false });
         await using var app = builder.Build();
         app.UseMosaikExceptionHandler();
@@ -88,6 +88,6 @@ public sealed class ReadinessTests
         using var answer = await app.GetTestClient().GetAsync("/cookie");
         Assert.Equal(HttpStatusCode.ServiceUnavailable, answer.StatusCode);
         await app.StopAsync();
-        await Hosts.EndAsync(old);
+        await Hosts.StopAsync(old);
     }
 }

@@ -52,7 +52,7 @@ public sealed partial class RecipeTests : IDisposable
     private async Task RunAsync(string recipe, string[] settings, Func<Map<string, int>, Task> use)
     {
         IHost[] hosts = [.. Enumerable.Range(1, 3).Select(replica => Hosts.Build(
-            services => services.AddMosaik("shop", options => Hosts.Curt(options) with
+            services => services.AddMosaik("shop", options => Hosts.FastShutdown(options) with
             {
                 BindAddresses = [new(AddressOf(replica), options.BindAddresses.Single().Port)],
                 DataDirectory = Path.Join(_volumes.FullName, $"{replica}", options.DataDirectory?.Replace(':', '_')),
@@ -67,14 +67,14 @@ public sealed partial class RecipeTests : IDisposable
         try
         {
             await Task.WhenAll(hosts.Select(static host => host.StartAsync()));
-            await hosts[0].Services.GetRequiredService<Group<Unit, Unit, Unit>>().When.Online().WaitAsync().AsTask().WaitAsync(BusyMachine.Patience);
+            await hosts[0].Services.GetRequiredService<Group<Unit, Unit, Unit>>().When.Online().WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout);
             var stock = hosts[0].Services.GetRequiredService<Map<string, int>>();
-            await stock.When.Online().WaitAsync().AsTask().WaitAsync(BusyMachine.Patience);
+            await stock.When.Online().WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout);
             await use(stock);
         }
         finally
         {
-            await Task.WhenAll(hosts.Select(Hosts.EndAsync));
+            await Task.WhenAll(hosts.Select(Hosts.StopAsync));
         }
     }
 }

@@ -40,7 +40,7 @@ public sealed class SettingsTests
     [InlineData("Groups:counter:Stored=true", "Mosaik:Groups:counter:Stored is true, so Mosaik:DataDirectory must be set")]
     [InlineData("DataDirectory=\"/data\"", "Mosaik:DataDirectory cannot be read: The path is enclosed in quotation marks")]
     [InlineData("Groups:counter:Size=3", "Mosaik:Groups:counter:Size is not a known setting. Valid settings: Key, Format, Safety")]
-    public async Task A_wrong_setting_ends_the_start_and_is_named(string setting, string problem)
+    public async Task An_invalid_setting_fails_the_start_and_is_named(string setting, string problem)
     {
         using var host = Hosts.Build(
             static s => s.AddMosaik("shop")
@@ -53,10 +53,10 @@ public sealed class SettingsTests
     }
 
     [Fact]
-    public async Task Settings_count_before_the_name_and_the_key_in_the_program()
+    public async Task Settings_override_the_network_name_and_group_key_in_code()
     {
         using var host = Hosts.Build(
-            static s => s.AddMosaik("shop", Hosts.Curt).AddGroup("jobs", key: GroupKey.FromSecret("of production")),
+            static s => s.AddMosaik("shop", Hosts.FastShutdown).AddGroup("jobs", key: GroupKey.FromSecret("of production")),
             "Network=staging\r\n",
             "Groups:jobs:Key=of staging\n");
         await host.StartAsync();
@@ -68,7 +68,7 @@ public sealed class SettingsTests
 
     [Theory]
     [InlineData("2.5"), InlineData("2.5s"), InlineData("2500ms"), InlineData("2.5 s\r"), InlineData("00:00:02.5")]
-    public void Texts_are_taken_as_variables_and_files_have_them(string duration)
+    public void Settings_accept_the_whitespace_and_formats_of_variables_and_files(string duration)
     {
         var (one, two) = (SecretKey.FromText("one").PeerId, SecretKey.FromText("two").PeerId);
         NetworkOptions? options = null;
@@ -100,7 +100,7 @@ public sealed class SettingsTests
     [Fact]
     public async Task The_settings_of_a_migrated_collection_apply_to_it_as_a_source()
     {
-        var lines = new Lines();
+        var lines = new CapturedLog();
         CollectionOptions? source = null;
         var migration = CollectionMigration.FromMap<string, int, long>("scores", static score => score, options => source = options);
         using var host = Hosts.Build(
@@ -110,16 +110,16 @@ public sealed class SettingsTests
             "Collections:scores-2:IgnoreLateWrites=true");
         await host.StartAsync(TestContext.Current.CancellationToken);
         await host.Services.GetRequiredService<Map<string, long>>().When.Online().WaitAsync(TestContext.Current.CancellationToken);
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
 
         Assert.Equal(UniqueId.From("sesame"), source?.Secret);
         Assert.DoesNotContain(lines, static line => line.Contains("is ignored", StringComparison.Ordinal));
     }
 
     [Fact]
-    public async Task Settings_for_what_the_program_does_not_have_are_told()
+    public async Task Sections_that_match_no_registration_are_logged()
     {
-        var lines = new Lines();
+        var lines = new CapturedLog();
         using var host = Hosts.Build(
             s =>
             {
@@ -135,7 +135,7 @@ public sealed class SettingsTests
             "Networks:audit:Groups:jobs:Key=" + Hosts.GroupKey,
             "Networks:audit:Groups:job:Key=" + Hosts.GroupKey);
         await host.StartAsync(TestContext.Current.CancellationToken);
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
 
         Assert.Equal(
             [
@@ -149,7 +149,7 @@ public sealed class SettingsTests
 
     [Theory]
     [InlineData("Mosaik:Network is missing")]
-    public async Task A_missing_name_is_asked_for(string problem)
+    public async Task A_missing_network_name_fails_the_start(string problem)
     {
         using var host = Hosts.Build(static s => s.AddMosaik());
 

@@ -32,7 +32,7 @@ public sealed class TelemetryTests
         host.Services.GetRequiredService<TracerProvider>().ForceFlush();
         Assert.Contains("mosaik.groups.raft.committed", metrics);
         Assert.Contains(spans.Names, static name => name == "execute Counter");
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     /// <summary>The exporter adds from one thread while the test reads.</summary>

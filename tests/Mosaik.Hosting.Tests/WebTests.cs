@@ -15,7 +15,7 @@ namespace Mosaik.Hosting.Tests;
 /// <summary>The error responses and health endpoints of a replica in ASP.NET Core.</summary>
 public sealed class WebTests : IDisposable
 {
-    private readonly Lines _lines = new();
+    private readonly CapturedLog _lines = new();
 
     public void Dispose() => _lines.Dispose();
 
@@ -25,7 +25,7 @@ public sealed class WebTests : IDisposable
     [InlineData("POST", "/unknown", false, true)]
     [InlineData("PUT", "/unknown", true, false)]
     [InlineData("GET", "/ended", true, false)]
-    public async Task What_cannot_be_served_now_is_503_and_to_be_repeated_where_that_does_no_harm(string method, string path, bool isSafe, bool hasOwnForm)
+    public async Task A_transient_error_is_503_with_RetryAfter_only_if_a_retry_is_safe(string method, string path, bool isSafe, bool hasOwnForm)
     {
         await using var app = await StartAsync(s =>
         {
@@ -44,7 +44,7 @@ public sealed class WebTests : IDisposable
     }
 
     [Fact]
-    public async Task Other_errors_pass()
+    public async Task Other_errors_propagate()
     {
         await using var app = await StartAsync();
         await Assert.ThrowsAsync<Failure>(() => app.GetTestClient().GetAsync("/wrong"));
@@ -59,11 +59,11 @@ public sealed class WebTests : IDisposable
         Assert.Equal(HttpStatusCode.ServiceUnavailable, ready.StatusCode);
         Assert.StartsWith("Unhealthy: The group \"counter\" has no leader", await ready.Content.ReadAsStringAsync(), StringComparison.Ordinal);
         Assert.Equal("Healthy", await app.GetTestClient().GetStringAsync("/live"));
-        Assert.DoesNotContain(_lines.Alarms, static line => line.Contains("Health check", StringComparison.Ordinal));
+        Assert.DoesNotContain(_lines.Warnings, static line => line.Contains("Health check", StringComparison.Ordinal));
     }
 
     [Fact]
-    public async Task Checks_of_the_application_count_for_readiness_too()
+    public async Task Application_health_checks_also_affect_readiness()
     {
         var own = HealthCheckResult.Unhealthy();
         await using var app = await StartAsync(s => s.AddHealthChecks().AddCheck("database", () => own, ["ready"]));
@@ -81,7 +81,7 @@ public sealed class WebTests : IDisposable
         builder.WebHost.UseTestServer();
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Groups:counter:Safety", safety)]);
         builder.Services.AddRouting().AddSingleton<ILoggerProvider>(_lines)
-            .AddMosaik("shop", Hosts.Curt).AddGroup("counter", static _ => new Counter(), Hosts.Alone, GroupKey.Generate());
+            .AddMosaik("shop", Hosts.FastShutdown).AddGroup("counter", static _ => new Counter(), Hosts.FastElection, GroupKey.Generate());
         add?.Invoke(builder.Services);
         var app = builder.Build();
         app.UseMosaikExceptionHandler();

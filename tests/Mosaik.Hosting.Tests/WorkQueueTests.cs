@@ -63,7 +63,7 @@ public sealed class WorkQueueTests
             null,
             stop.Token);
 
-        var process = await ended.Task.WaitAsync(BusyMachine.Patience);
+        var process = await ended.Task.WaitAsync(BusyMachine.Timeout);
         Assert.Equal((errorType, errorType is not null), (process.GetTagItem("error.type") as string, process.Status == ActivityStatusCode.Error));
         Assert.Equal((process.ParentSpanId, "a=b"), (Assert.Single(process.Links).Context.SpanId, process.TraceStateString));
         Assert.Equal(new("te:nant", "ä,=; b"), Assert.Single(process.Baggage));
@@ -101,9 +101,9 @@ public sealed class WorkQueueTests
         Assert.Throws<InvalidOperationException>(() => queue.AddWorker<Worker>());
         Assert.All(["61 * * * *", "daily", "0 0 30 2 *", "H * * * *"], cron => Assert.Throws<ArgumentException>(() => queue.AddRecurringJob("a", cron, static _ => "")));
 
-        using var noQuorum = Hosts.Build(static services => services.AddMosaik("shop", Hosts.Curt).AddWorkQueue<string>("jobs"));
+        using var noQuorum = Hosts.Build(static services => services.AddMosaik("shop", Hosts.FastShutdown).AddWorkQueue<string>("jobs"));
         Assert.Contains("Mosaik:Replicas", (await Assert.ThrowsAsync<MosaikConfigurationException>(() => noQuorum.StartAsync())).Message, StringComparison.Ordinal);
-        using var noDependency = Hosts.Build(static services => services.AddMosaik("shop", Hosts.Curt).AddWorkQueue<string>("jobs").AddWorker<Worker>(), "Replicas=1");
+        using var noDependency = Hosts.Build(static services => services.AddMosaik("shop", Hosts.FastShutdown).AddWorkQueue<string>("jobs").AddWorker<Worker>(), "Replicas=1");
         await Assert.ThrowsAsync<InvalidOperationException>(() => noDependency.StartAsync());
     }
 
@@ -137,7 +137,7 @@ public sealed class WorkQueueTests
         }
     }
 
-    private Task<Delivery> NextAsync() => _deliveries.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience);
+    private Task<Delivery> NextAsync() => _deliveries.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);
 
     private async Task<WebApplication> StartAsync(Action<WorkQueueBuilder<string>> configure)
     {
@@ -146,8 +146,8 @@ public sealed class WorkQueueTests
         builder.Logging.ClearProviders();
         builder.Configuration.AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0"), new("Mosaik:Replicas", "1")]);
         builder.Services.AddSingleton(_deliveries).AddAuthorization();
-        configure(builder.Services.AddMosaik("shop", Hosts.Curt)
-            .AddWorkQueue<string>("jobs", static options => options with { WriteTimeout = BusyMachine.Patience, Lease = BusyMachine.Patience }));
+        configure(builder.Services.AddMosaik("shop", Hosts.FastShutdown)
+            .AddWorkQueue<string>("jobs", static options => options with { WriteTimeout = BusyMachine.Timeout, Lease = BusyMachine.Timeout }));
         var app = builder.Build();
         app.MapMosaikJobs("/jobs").RequireAuthorization(static policy => policy.RequireAssertion(static _ => true));
         app.MapMosaikJobs("/bare");

@@ -10,7 +10,7 @@ public sealed class CodecTests
     public static TheoryData<string> KrpcNames => [.. Vectors.All.GetProperty("krpc").EnumerateArray().Select(static v => v.Text("name"))];
 
     [Fact]
-    public void Bencode_is_read_and_written_the_same()
+    public void Bencode_round_trips()
     {
         foreach (var vector in Vectors.All.GetProperty("bencode").EnumerateArray())
             Assert.Equal(vector.Hex(), Bencode.Write(Bencode.Read(vector.Hex())!));
@@ -27,7 +27,7 @@ public sealed class CodecTests
     }
 
     [Fact]
-    public void What_others_write_is_read()
+    public void Bencode_from_other_implementations_is_accepted()
     {
         var read = Vectors.All.GetProperty("bencode_must_accept").EnumerateArray()
             .Select(static v => (BencodeValue.Dictionary)Bencode.Read(v.Hex())!).ToArray();
@@ -37,7 +37,7 @@ public sealed class CodecTests
     }
 
     [Theory, MemberData(nameof(KrpcNames))]
-    public void Messages_are_read_and_written_the_same(string name)
+    public void Messages_round_trip(string name)
     {
         var vector = Vectors.Krpc(name);
         var message = KrpcMessage.Read(vector.Hex());
@@ -46,7 +46,7 @@ public sealed class CodecTests
     }
 
     [Fact]
-    public void Messages_say_what_they_should()
+    public void Parsed_messages_have_the_expected_fields()
     {
         var value = KrpcMessage.Read(Vectors.Krpc("get-response-value").Hex())!;
         Assert.Equal(IPEndPoint.Parse("127.0.0.1:6881"), DhtContact.ReadEndPoint(value.Requester));
@@ -68,7 +68,7 @@ public sealed class CodecTests
     }
 
     [Fact]
-    public void Ids_belong_to_addresses()
+    public void Node_ids_and_tokens_are_derived_from_addresses()
     {
         foreach (var vector in Vectors.All.GetProperty("bep42").EnumerateArray())
         {
@@ -102,7 +102,7 @@ public sealed class CodecTests
 
     /// <summary>A mutated message is either ignored or parsed, and a parsed message round-trips.</summary>
     [Fact]
-    public void Changed_messages_do_no_harm()
+    public void Mutated_messages_are_handled_safely()
     {
         byte[][] seeds = [.. Vectors.All.GetProperty("krpc").EnumerateArray().Select(static v => v.Hex())];
         byte[] structure = [.. "deil0123456789:-"u8];

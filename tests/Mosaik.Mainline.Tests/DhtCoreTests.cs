@@ -27,12 +27,12 @@ public sealed class DhtCoreTests
     }
 
     [Fact]
-    public void Only_silent_nodes_make_room()
+    public void Only_stale_nodes_are_evicted()
     {
         var table = new RoutingTable(default);
         for (var i = 0u; i < RoutingTable.BucketSize; i++)
-            Assert.True(table.Add(Far(i), default));
-        var newcomer = Far(99);
+            Assert.True(table.Add(FarContact(i), default));
+        var newcomer = FarContact(99);
         Assert.False(table.Add(newcomer, TimeSpan.FromMinutes(14)));
         Assert.True(table.Add(newcomer, RoutingTable.StaleAfter));
         Assert.Equal(RoutingTable.BucketSize, table.Count);
@@ -40,7 +40,7 @@ public sealed class DhtCoreTests
     }
 
     [Fact]
-    public void An_answer_counts_from_the_address_that_was_asked()
+    public void A_response_is_accepted_only_from_the_queried_address()
     {
         var core = new DhtCore(new DhtSettings(), _random, default) { Bootstrap = [Peer] };
         Lookup? ended = null;
@@ -61,7 +61,7 @@ public sealed class DhtCoreTests
     }
 
     [Fact]
-    public void Nobody_on_the_internet_sends_us_to_machines_around_us()
+    public void Private_addresses_from_a_public_node_are_not_queried()
     {
         var start = new IPEndPoint(Public, 6881);
         var core = new DhtCore(new DhtSettings(), _random, default) { Bootstrap = [start] };
@@ -75,7 +75,7 @@ public sealed class DhtCoreTests
     }
 
     [Fact]
-    public void A_client_answers_nobody_and_a_server_repeats_the_number()
+    public void A_client_ignores_queries_and_a_server_echoes_the_transaction_id()
     {
         var query = new KrpcMessage { TransactionId = "x"u8.ToArray(), Method = "ping", Body = new BencodeValue.Dictionary().With("id", new byte[20]) };
         var client = new DhtCore(new DhtSettings(), _random, default);
@@ -94,7 +94,7 @@ public sealed class DhtCoreTests
     }
 
     [Fact]
-    public void Eight_who_agree_give_the_node_an_id_for_its_address()
+    public void Eight_distinct_votes_determine_the_public_address()
     {
         var votes = new AddressVotes();
         for (var i = 1; i <= 7; i++)
@@ -123,7 +123,7 @@ public sealed class DhtCoreTests
     }
 
     /// <summary>Creates a contact in the bucket that is farthest from node id 0.</summary>
-    private static DhtContact Far(uint number) =>
+    private static DhtContact FarContact(uint number) =>
         new(new NodeId((UInt128.One << 127) | ((UInt128)number << 110), 0), new IPEndPoint(IPAddress.Loopback, (int)number + 1));
 
     private static MutableItem Item(long sequence, int length) => MutableItem.Sign(new byte[32], new byte[length], sequence);

@@ -10,7 +10,7 @@ public sealed class DhtNodeTests
 
     [Theory]
     [InlineData(1), InlineData(3), InlineData(10), InlineData(50)]
-    public void What_one_client_publishes_another_one_finds(int servers)
+    public void An_item_published_by_one_client_is_found_by_another(int servers)
     {
         using var net = new DhtTestnet((ulong)servers);
         net.Run(async () =>
@@ -32,7 +32,7 @@ public sealed class DhtNodeTests
     }
 
     [Fact]
-    public void Nodes_without_work_are_quiet()
+    public void Idle_nodes_send_only_maintenance_traffic()
     {
         using var net = new DhtTestnet();
         net.Run(async () =>
@@ -46,7 +46,7 @@ public sealed class DhtNodeTests
     }
 
     [Fact]
-    public void Silent_nodes_do_no_harm()
+    public void Get_and_put_succeed_despite_unresponsive_nodes()
     {
         using var net = new DhtTestnet();
         net.Run(async () =>
@@ -79,7 +79,7 @@ public sealed class DhtNodeTests
     }
 
     [Fact]
-    public void Of_two_publications_at_once_the_second_names_the_first()
+    public void A_concurrent_put_is_checked_against_the_pending_put()
     {
         using var net = new DhtTestnet();
         net.Run(async () =>
@@ -96,7 +96,7 @@ public sealed class DhtNodeTests
     }
 
     [Fact]
-    public void Who_waits_hears_of_the_end()
+    public void Disposal_cancels_pending_calls()
     {
         using var net = new DhtTestnet();
         net.Run(async () =>
@@ -114,12 +114,12 @@ public sealed class DhtNodeTests
 
     /// <summary>The operating system's sockets, on loopback.</summary>
     [Fact]
-    public async Task Real_sockets_carry_it_too()
+    public async Task Put_and_get_work_over_real_sockets()
     {
         var bind = new IPEndPoint(IPAddress.Loopback, 0);
         await using var server = new DhtNode(new DhtOptions { Bind = bind, Settings = new DhtSettings { IsServer = true } });
         var options = new DhtOptions { Bind = bind, BootstrapNodes = [server.LocalEndPoint.ToString()] };
-        await using var client = new DhtNode(options with { Settings = new DhtSettings { RequestTimeout = BusyMachine.Patience } });
+        await using var client = new DhtNode(options with { Settings = new DhtSettings { RequestTimeout = BusyMachine.Timeout } });
         var item = Item(1, "first");
         Assert.Equal(PutResult.Stored, await client.PutAsync(item, null));
         AssertSame(item, await client.GetMostRecentAsync(item.PublicKey));

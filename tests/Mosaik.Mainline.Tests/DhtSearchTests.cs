@@ -37,7 +37,7 @@ public sealed class DhtSearchTests
     }
 
     [Fact]
-    public void Dead_nodes_leave_the_record_and_newcomers_get_in()
+    public void Dead_nodes_expire_from_the_record_and_new_nodes_can_join()
     {
         using var net = new DhtTestnet();
         net.Run(async () =>
@@ -61,7 +61,7 @@ public sealed class DhtSearchTests
     /// <summary>With these seeds, the second node overwrites the slot that the first node has just written.</summary>
     [Theory]
     [InlineData(36), InlineData(41), InlineData(59)]
-    public void Two_that_take_one_slot_at_once_both_get_one(ulong seed)
+    public void Two_nodes_racing_for_a_slot_each_get_one(ulong seed)
     {
         using var net = new DhtTestnet(seed);
         net.Run(async () =>
@@ -100,7 +100,7 @@ public sealed class DhtSearchTests
     /// <summary>Anyone who knows the network name can overwrite the record. A node can still join by other means.</summary>
     [Theory]
     [InlineData(long.MaxValue, "nonsense"), InlineData(long.MaxValue, ""), InlineData(long.MinValue, ""), InlineData(1, "nonsense")]
-    public void Nonsense_in_the_place_of_the_record_does_no_harm(long sequence, string value)
+    public void A_garbage_record_is_tolerated(long sequence, string value)
     {
         using var net = new DhtTestnet();
         net.Run(async () =>
@@ -120,7 +120,7 @@ public sealed class DhtSearchTests
     }
 
     [Fact]
-    public void Without_nodes_to_begin_with_the_dht_is_not_used()
+    public void Dht_bootstrap_nodes_are_empty_by_default_and_validated()
     {
         Assert.Empty(new NetworkOptions().DhtNodes);
         foreach (var wrong in (string[])["example.com", "example.com:0", "[::1]:6881", ":1", "a b:1", ""])

@@ -15,10 +15,10 @@ public sealed class FloodTests
     private const int Queries = 300_000;
 
     /// <summary>The allowed growth in bytes, far less than one object per query.</summary>
-    private const long Allowed = 4_000_000;
+    private const long MaxRetainedBytes = 4_000_000;
 
     [Fact]
-    public void A_flood_of_queries_leaves_next_to_nothing()
+    public void A_flood_of_queries_retains_almost_no_memory()
     {
         var random = new SimulationRandom(1);
         var server = new DhtCore(new DhtSettings { IsServer = true }, random, default);
@@ -29,7 +29,7 @@ public sealed class FloodTests
         Flood(Queries);
         var after = GC.GetTotalMemory(forceFullCollection: true);
         Assert.InRange(answers, Queries, 2 * Queries); // every query is answered, and a few senders are also pinged
-        Assert.InRange(after - before, long.MinValue, Allowed);
+        Assert.InRange(after - before, long.MinValue, MaxRetainedBytes);
         GC.KeepAlive(server);
 
         void Flood(int count)

@@ -10,7 +10,7 @@ public sealed class PublicNodesTests
     ];
 
     [Fact]
-    public void Nothing_that_runs_here_knows_them()
+    public void No_test_sample_or_script_uses_the_public_dht_nodes()
     {
         var files = new[] { "tests", "samples", "bench", "eng", ".ci" }.Select(static f => Repository.PathOf(f)).Where(Directory.Exists)
             .SelectMany(static f => Directory.EnumerateFiles(f, "*", SearchOption.AllDirectories)).ToList();

@@ -16,7 +16,7 @@ public sealed class SharedRecordTests
     public static TheoryData<string> Names => [.. Vector.GetProperty("records").EnumerateArray().Select(static r => r.Text("name"))];
 
     [Fact]
-    public void Texts_of_keys_are_as_elsewhere()
+    public void Base58_and_zbase32_match_the_vectors()
     {
         foreach (var vector in Vectors.All.GetProperty("base58").EnumerateArray())
         {
@@ -30,14 +30,14 @@ public sealed class SharedRecordTests
     }
 
     [Fact]
-    public void The_key_follows_from_the_name()
+    public void The_key_is_derived_from_the_network_name()
     {
         Assert.Equal(Vector.Hex("public"), _record.Key.PeerId.ToByteArray());
         Assert.Equal(Vector.Hex("target"), MutableItem.TargetOf(_record.Key.PeerId.AsSpan()).ToArray());
     }
 
     [Theory, MemberData(nameof(Names))]
-    public void Records_are_read_written_and_signed_the_same(string name)
+    public void Record_encodings_and_signatures_match_the_vectors(string name)
     {
         var vector = Find(name);
         var entries = _record.Read(vector.Hex("dns"))!;
@@ -53,7 +53,7 @@ public sealed class SharedRecordTests
     }
 
     [Fact]
-    public void Addresses_are_written_as_elsewhere()
+    public void Address_encodings_match_the_vectors()
     {
         foreach (var vector in Vector.GetProperty("address_attributes").EnumerateArray())
         {
@@ -64,7 +64,7 @@ public sealed class SharedRecordTests
     }
 
     [Fact]
-    public void A_node_puts_itself_beside_the_others()
+    public void A_node_adds_its_entry_and_keeps_the_others()
     {
         var second = Find("second");
         var others = SharedRecord.Age(_record.Read(Find("first").Hex("dns"))!, default, 300_000_000, 0);
@@ -76,7 +76,7 @@ public sealed class SharedRecordTests
     }
 
     [Fact]
-    public void Who_knows_the_fewest_gives_way()
+    public void The_entry_with_the_fewest_peers_is_evicted()
     {
         var vector = Find("eviction");
         var full = _record.Read(Find("full").Hex("dns"))!;
@@ -90,7 +90,7 @@ public sealed class SharedRecordTests
     }
 
     [Fact]
-    public void Entries_expire_and_one_writing_takes_ten_minutes_at_most()
+    public void Entries_expire_and_age_by_at_most_ten_minutes_per_write()
     {
         var entries = _record.Read(Find("second").Hex("dns"))!;
         Assert.Equal([300u], SharedRecord.Age(entries, default, long.MaxValue, 0).Select(static e => e.TimeToLive)); // TTL 600 has expired
@@ -110,7 +110,7 @@ public sealed class SharedRecordTests
     }
 
     [Fact]
-    public void Changed_records_do_no_harm()
+    public void Mutated_records_are_handled_safely()
     {
         var mine = RecordEntry.Of(SecretKey.FromText("x").PeerId, 900, 1, []);
         byte[][] seeds = [.. Vector.GetProperty("records").EnumerateArray().Select(static r => r.Hex("dns"))];

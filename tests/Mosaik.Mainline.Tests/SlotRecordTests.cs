@@ -12,7 +12,7 @@ public sealed class SlotRecordTests
     private readonly System.Text.Json.JsonElement _record = Vectors.All.GetProperty("slots").GetProperty("record");
 
     [Fact]
-    public void Keys_follow_from_the_name()
+    public void Keys_are_derived_from_the_network_name()
     {
         foreach (var vector in Vectors.All.GetProperty("slots").GetProperty("keys").EnumerateArray())
         {
@@ -24,7 +24,7 @@ public sealed class SlotRecordTests
     }
 
     [Fact]
-    public void A_record_is_read_written_and_signed_the_same()
+    public void Record_encoding_and_signature_match_the_vectors()
     {
         var node = Slots[0].Read(_record.Hex("dns"))!;
         Assert.Equal(_record.Text("peer"), node.Id.ToString());
@@ -36,7 +36,7 @@ public sealed class SlotRecordTests
     }
 
     [Fact]
-    public void What_finds_no_room_is_left_out()
+    public void Addresses_that_do_not_fit_are_omitted()
     {
         var relay = $"https://{new string('r', 34)}.com/";
         foreach (var vector in Vectors.All.GetProperty("slots").GetProperty("size_table").EnumerateArray())
@@ -52,7 +52,7 @@ public sealed class SlotRecordTests
     }
 
     [Fact]
-    public void Changed_records_do_no_harm()
+    public void Mutated_records_are_handled_safely()
     {
         var random = new SimulationRandom(1);
         for (var i = 0; i < 100_000; i++)

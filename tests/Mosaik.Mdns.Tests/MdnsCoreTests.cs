@@ -8,20 +8,20 @@ public sealed class MdnsCoreTests
 {
     [Theory]
     [InlineData(2, 1), InlineData(10, 2), InlineData(50, 2)]
-    public void Everybody_soon_knows_somebody(int count, int seconds)
+    public void Every_node_discovers_a_peer_quickly(int count, int seconds)
     {
         var lan = new Lan(count);
         lan.Run(TimeSpan.FromSeconds(seconds));
-        Assert.All(lan.Nodes, static n => Assert.NotEmpty(n.Heard));
+        Assert.All(lan.Nodes, static n => Assert.NotEmpty(n.Discovered));
         lan.Run(TimeSpan.FromMinutes(10));
-        Assert.All(lan.Nodes, n => Assert.Equal(count - 1, n.Heard.Count));
+        Assert.All(lan.Nodes, n => Assert.Equal(count - 1, n.Discovered.Count));
     }
 
     [Theory]
     [InlineData(1), InlineData(2), InlineData(10), InlineData(50)]
     public void The_load_does_not_grow_with_the_network(int count)
     {
-        var lan = new Lan(count) { IsAlone = false };
+        var lan = new Lan(count) { IsIsolated = false };
         lan.Run(TimeSpan.FromMinutes(2));
         (lan.Queries, lan.Answers) = (0, 0);
         lan.Run(TimeSpan.FromMinutes(10));
@@ -30,7 +30,7 @@ public sealed class MdnsCoreTests
     }
 
     [Fact]
-    public void A_node_that_is_alone_asks_often_for_a_minute()
+    public void An_isolated_node_queries_often_for_a_minute()
     {
         var lan = new Lan(1);
         lan.Run(TimeSpan.FromSeconds(60));
@@ -39,9 +39,9 @@ public sealed class MdnsCoreTests
         lan.Run(TimeSpan.FromSeconds(60));
         Assert.InRange(lan.Queries, 5, 7);
 
-        lan.IsAlone = false;
+        lan.IsIsolated = false;
         lan.Run(TimeSpan.FromSeconds(60));
-        lan.IsAlone = true; // its last neighbor has gone
+        lan.IsIsolated = true; // its last neighbor has gone
         lan.Run(TimeSpan.FromSeconds(12));
         lan.Queries = 0;
         lan.Run(TimeSpan.FromSeconds(30));
@@ -49,7 +49,7 @@ public sealed class MdnsCoreTests
     }
 
     [Fact]
-    public void Who_is_in_a_hurry_does_not_wait_for_the_next_round()
+    public void Boosting_the_query_rate_brings_the_next_query_forward()
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero) { HasIpv4 = true };
         var now = TimeSpan.FromMinutes(5);
@@ -62,7 +62,7 @@ public sealed class MdnsCoreTests
     }
 
     [Fact]
-    public void An_answer_goes_where_the_question_came_from()
+    public void A_response_uses_the_ip_version_of_the_query()
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero) { HasIpv4 = true };
         core.OnQuery(overIpv6: true, TimeSpan.Zero);
@@ -72,42 +72,42 @@ public sealed class MdnsCoreTests
     }
 
     [Fact]
-    public void Two_answers_are_enough()
+    public void Two_responses_from_peers_suppress_the_local_response()
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero);
         core.OnQuery(overIpv6: false, TimeSpan.Zero);
-        Assert.True(core.OnResponse(At("b", 1), TimeSpan.Zero));
-        Assert.False(core.OnResponse(At("b", 1), TimeSpan.Zero)); // a duplicate is not counted
-        Assert.False(core.OnResponse(At("a", 1), TimeSpan.Zero)); // nor is the node's own response
+        Assert.True(core.OnResponse(Announcement("b", 1), TimeSpan.Zero));
+        Assert.False(core.OnResponse(Announcement("b", 1), TimeSpan.Zero)); // a duplicate is not counted
+        Assert.False(core.OnResponse(Announcement("a", 1), TimeSpan.Zero)); // nor is the node's own response
         Assert.InRange(core.NextTimeout, TimeSpan.Zero, TimeSpan.FromSeconds(0.2));
-        core.OnResponse(At("c", 1), TimeSpan.Zero);
+        core.OnResponse(Announcement("c", 1), TimeSpan.Zero);
         Assert.True(core.TakeDue(core.NextTimeout, isIsolated: true)!.Value.IsQuery);
     }
 
     [Fact]
-    public void A_node_is_news_when_it_has_moved_or_was_gone()
+    public void A_node_is_reported_again_after_an_address_change_or_expiry()
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero);
-        Assert.True(core.OnResponse(At("b", 1), TimeSpan.Zero));
-        Assert.False(core.OnResponse(At("b", 1), TimeSpan.Zero));
-        Assert.True(core.OnResponse(At("b", 2), TimeSpan.Zero));
+        Assert.True(core.OnResponse(Announcement("b", 1), TimeSpan.Zero));
+        Assert.False(core.OnResponse(Announcement("b", 1), TimeSpan.Zero));
+        Assert.True(core.OnResponse(Announcement("b", 2), TimeSpan.Zero));
         var later = core.LifetimeAt(TimeSpan.Zero);
         Assert.Equal(TimeSpan.FromSeconds(30), later);
         core.TakeDue(later, isIsolated: true);
-        Assert.True(core.OnResponse(At("b", 2), later));
+        Assert.True(core.OnResponse(Announcement("b", 2), later));
     }
 
     [Fact]
-    public void What_is_remembered_has_a_bound()
+    public void The_number_of_known_nodes_is_bounded()
     {
         var core = new MdnsCore("a", static () => 0.5, TimeSpan.Zero);
         for (var i = 0; i < KnownNodes.Capacity + 100; i++)
-            core.OnResponse(At($"{i}", 1), TimeSpan.Zero);
+            core.OnResponse(Announcement($"{i}", 1), TimeSpan.Zero);
         Assert.Equal(KnownNodes.Capacity, core.NodeCount);
         Assert.Equal(TimeSpan.FromMinutes(5), core.LifetimeAt(TimeSpan.Zero));
     }
 
-    private static MdnsAnnouncement At(string name, int port) => new(name, [new IPEndPoint(IPAddress.Parse("10.0.0.1"), port)], []);
+    private static MdnsAnnouncement Announcement(string name, int port) => new(name, [new IPEndPoint(IPAddress.Parse("10.0.0.1"), port)], []);
 
     private sealed class Lan
     {
@@ -122,7 +122,7 @@ public sealed class MdnsCoreTests
 
         public List<LanNode> Nodes { get; } = [];
 
-        public bool IsAlone { get; set; } = true;
+        public bool IsIsolated { get; set; } = true;
 
         public int Queries { get; set; }
 
@@ -134,15 +134,15 @@ public sealed class MdnsCoreTests
             while (Nodes.MinBy(static n => n.Core.NextTimeout) is { } next && next.Core.NextTimeout <= end)
             {
                 _now = next.Core.NextTimeout;
-                if (next.Core.TakeDue(_now, IsAlone) is not { } sending)
+                if (next.Core.TakeDue(_now, IsIsolated) is not { } sending)
                     throw new InvalidOperationException("Nothing was due.");
                 _ = sending.IsQuery ? Queries++ : Answers++;
                 foreach (var other in Nodes)
                 {
                     if (sending.IsQuery)
                         other.Core.OnQuery(sending.OverIpv6, _now);
-                    else if (other.Core.OnResponse(At(next.Name, 1), _now))
-                        other.Heard.Add(next.Name);
+                    else if (other.Core.OnResponse(Announcement(next.Name, 1), _now))
+                        other.Discovered.Add(next.Name);
                 }
             }
 
@@ -150,5 +150,5 @@ public sealed class MdnsCoreTests
         }
     }
 
-    private sealed record LanNode(string Name, MdnsCore Core, HashSet<string> Heard);
+    private sealed record LanNode(string Name, MdnsCore Core, HashSet<string> Discovered);
 }

@@ -54,7 +54,7 @@ public sealed class MdnsDriverTests
     }
 
     [Fact]
-    public async Task A_port_that_is_taken_is_told_once_and_tried_again()
+    public async Task A_port_in_use_is_reported_once_and_retried()
     {
         var time = new FakeTimeProvider();
         var networks = new MemoryNetworks { Problem = new SocketException((int)SocketError.AddressAlreadyInUse) };
@@ -66,12 +66,12 @@ public sealed class MdnsDriverTests
         networks.Problem = null;
         await networks.NextJoinAsync(time);
         await networks.NextJoinedAsync(time, node);
-        Assert.Equal([true, false], node.Told); // the failure, then the recovery
+        Assert.Equal([true, false], node.ProblemReports); // the failure, then the recovery
     }
 
     private sealed class Node
     {
-        private readonly Mailbox<MdnsAnnouncement> _heard = new(1000);
+        private readonly Mailbox<MdnsAnnouncement> _announcements = new(1000);
 
         public Node(int number, TimeProvider time)
         {
@@ -84,11 +84,11 @@ public sealed class MdnsDriverTests
                 NormalizeInstance = Vectors.Identify,
                 GetLocalAnnouncement = () => own,
                 IsIsolated = static () => true,
-                OnAnnouncement = (heard, _, _) => _heard.TryPost(heard),
+                OnAnnouncement = (heard, _, _) => _announcements.TryPost(heard),
                 OnAvailabilityChanged = problem =>
                 {
                     Problem = problem;
-                    Told.Enqueue(problem is not null);
+                    ProblemReports.Enqueue(problem is not null);
                 },
                 Random = random.NextDouble,
                 TimeProvider = time,
@@ -102,9 +102,9 @@ public sealed class MdnsDriverTests
 
         public Exception? Problem { get; private set; }
 
-        public ConcurrentQueue<bool> Told { get; } = [];
+        public ConcurrentQueue<bool> ProblemReports { get; } = [];
 
-        public async Task<MdnsAnnouncement> NextAsync() => await _heard.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience);
+        public async Task<MdnsAnnouncement> NextAsync() => await _announcements.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);
     }
 
     /// <summary>Fake multicast networks that the test controls.</summary>
@@ -132,15 +132,15 @@ public sealed class MdnsDriverTests
 
         public void Send(int network, bool overIpv6, ReadOnlySpan<byte> message) => _sent.TryPost((network, overIpv6));
 
-        public Task<bool> NextJoinAsync(FakeTimeProvider? time = null) => WhileTimePassesAsync(_joins, time);
+        public Task<bool> NextJoinAsync(FakeTimeProvider? time = null) => AdvanceUntilReadAsync(_joins, time);
 
-        public Task<(int, bool)> NextSentAsync(FakeTimeProvider time) => WhileTimePassesAsync(_sent, time);
+        public Task<(int, bool)> NextSentAsync(FakeTimeProvider time) => AdvanceUntilReadAsync(_sent, time);
 
         /// <summary>Advances time until the driver reports that multicast is available again.</summary>
         public async Task NextJoinedAsync(FakeTimeProvider time, Node node)
         {
-            using var limit = new CancellationTokenSource(BusyMachine.Patience);
-            while (node.Told.Count < 2)
+            using var limit = new CancellationTokenSource(BusyMachine.Timeout);
+            while (node.ProblemReports.Count < 2)
             {
                 limit.Token.ThrowIfCancellationRequested();
                 time.Advance(TimeSpan.FromMilliseconds(100));
@@ -157,9 +157,9 @@ public sealed class MdnsDriverTests
         /// <summary>
         /// Advances time in small steps until the mailbox has an item, because the test cannot observe when the driver's loop is idle.
         /// </summary>
-        private static async Task<T> WhileTimePassesAsync<T>(Mailbox<T> mailbox, FakeTimeProvider? time)
+        private static async Task<T> AdvanceUntilReadAsync<T>(Mailbox<T> mailbox, FakeTimeProvider? time)
         {
-            using var limit = new CancellationTokenSource(BusyMachine.Patience);
+            using var limit = new CancellationTokenSource(BusyMachine.Timeout);
             var read = mailbox.ReadAsync().AsTask();
             while (time is not null && !read.IsCompleted)
             {
@@ -168,7 +168,7 @@ public sealed class MdnsDriverTests
                 await Task.Yield();
             }
 
-            return await read.WaitAsync(BusyMachine.Patience);
+            return await read.WaitAsync(BusyMachine.Timeout);
         }
     }
 }

@@ -9,7 +9,7 @@ public sealed class MdnsMessageTests
     private static readonly string Name = Vectors.NameOf(1);
 
     [Fact]
-    public void The_question_is_as_peers_ask_it()
+    public void The_query_matches_the_vectors()
     {
         var question = Convert.ToHexStringLower(MdnsMessage.WriteQuery(Vectors.Service));
         Assert.Equal(Vectors.Computed.Text("query"), question);
@@ -19,7 +19,7 @@ public sealed class MdnsMessageTests
     }
 
     [Fact]
-    public void The_answer_is_as_computed()
+    public void The_response_matches_the_vectors()
     {
         var vector = Vectors.Computed.GetProperty("response");
         var port = vector.GetProperty("port").GetInt32();
@@ -40,7 +40,7 @@ public sealed class MdnsMessageTests
     }
 
     [Fact]
-    public void Recorded_answers_are_read_and_written_the_same()
+    public void Recorded_responses_round_trip()
     {
         var answers = 0;
         foreach (var packet in Vectors.Recorded.EnumerateArray())
@@ -69,7 +69,7 @@ public sealed class MdnsMessageTests
     }
 
     [Fact]
-    public void Of_many_addresses_as_many_are_told_as_fit()
+    public void A_response_lists_as_many_addresses_as_fit()
     {
         var own = NodeAt([.. Enumerable.Range(1, 40).Select(static i => $"[fd00::{i:x}]:{4000 + i}")]);
         var message = MdnsMessage.WriteResponse(Vectors.Service, own)!;
@@ -79,7 +79,7 @@ public sealed class MdnsMessageTests
     }
 
     [Fact]
-    public void Classes_with_a_flag_are_passed_over()
+    public void Questions_and_records_with_a_class_flag_are_ignored()
     {
         var question = MdnsMessage.WriteQuery(Vectors.Service);
         question[^2] = 0x80; // the unicast-response bit
@@ -93,7 +93,7 @@ public sealed class MdnsMessageTests
     }
 
     [Fact]
-    public void Names_of_other_services_do_no_harm()
+    public void Records_of_other_services_are_ignored()
     {
         var writer = new DnsWriter();
         writer.WriteHeader(0x8400, 0, 3, 1);
@@ -111,7 +111,7 @@ public sealed class MdnsMessageTests
     }
 
     [Fact]
-    public void Pointers_in_a_circle_end()
+    public void Cyclic_and_invalid_compression_pointers_are_rejected()
     {
         byte[] header = [0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
         foreach (var name in (byte[][])[[0xc0, 12], [0xc0, 14, 0xc0, 12], [1, (byte)'a', 0xc0, 12], [0xc0, 200], [0xc0]])
@@ -123,7 +123,7 @@ public sealed class MdnsMessageTests
 
     /// <summary>A mutated message is either ignored or parsed, and a parsed message can be written again.</summary>
     [Fact]
-    public void Changed_messages_do_no_harm()
+    public void Mutated_messages_are_handled_safely()
     {
         byte[][] seeds =
         [

@@ -26,23 +26,23 @@ public sealed class AllocationTests
     [Fact]
     public void Writing_allocates_nothing()
     {
-        Writes(new Order(ulong.MaxValue, 5, 7, 1, "BONDBOND", -1));
-        Writes(new Tree(1, [new(2, []), new(3, [])]));
-        Writes<Shape>(new Shape.Square(5, "a"));
-        Writes(Enumerable.Range(0, 1000).ToList());
-        Writes(Enumerable.Range(0, 1000).ToArray());
-        Writes(Enumerable.Range(0, 1000).Reverse().ToHashSet());
-        Writes(Enumerable.Range(0, 100).Reverse().ToDictionary(static i => i, static i => i.ToString("D", null)));
-        Writes(new Queue<int>([1, 2, 3]));
-        Writes(new Optional<int>(4));
-        Writes<(int, string)>((1, "one"));
-        Writes(TimeSpan.FromSeconds(3));
-        Writes(DateTimeOffset.UnixEpoch);
-        Writes(new System.Net.IPEndPoint(System.Net.IPAddress.IPv6Loopback, 1));
-        Writes(Side.Sell);
+        AssertWriteDoesNotAllocate(new Order(ulong.MaxValue, 5, 7, 1, "BONDBOND", -1));
+        AssertWriteDoesNotAllocate(new Tree(1, [new(2, []), new(3, [])]));
+        AssertWriteDoesNotAllocate<Shape>(new Shape.Square(5, "a"));
+        AssertWriteDoesNotAllocate(Enumerable.Range(0, 1000).ToList());
+        AssertWriteDoesNotAllocate(Enumerable.Range(0, 1000).ToArray());
+        AssertWriteDoesNotAllocate(Enumerable.Range(0, 1000).Reverse().ToHashSet());
+        AssertWriteDoesNotAllocate(Enumerable.Range(0, 100).Reverse().ToDictionary(static i => i, static i => i.ToString("D", null)));
+        AssertWriteDoesNotAllocate(new Queue<int>([1, 2, 3]));
+        AssertWriteDoesNotAllocate(new Optional<int>(4));
+        AssertWriteDoesNotAllocate<(int, string)>((1, "one"));
+        AssertWriteDoesNotAllocate(TimeSpan.FromSeconds(3));
+        AssertWriteDoesNotAllocate(DateTimeOffset.UnixEpoch);
+        AssertWriteDoesNotAllocate(new System.Net.IPEndPoint(System.Net.IPAddress.IPv6Loopback, 1));
+        AssertWriteDoesNotAllocate(Side.Sell);
     }
 
-    private static void Writes<T>(T value)
+    private static void AssertWriteDoesNotAllocate<T>(T value)
     {
         var converter = Samples.Serializer.GetConverter<T>();
         var output = new FixedOutput(16_384);

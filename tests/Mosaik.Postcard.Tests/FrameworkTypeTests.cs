@@ -10,7 +10,7 @@ public sealed class FrameworkTypeTests
     private static readonly PostcardSerializer Serializer = PostcardSerializer.Default;
 
     [Fact]
-    public void Guids_are_16_bytes_in_the_order_of_their_text() => Both(
+    public void Guids_are_16_bytes_in_the_order_of_their_text() => RoundTrip(
         new Guid("00112233-4455-6677-8899-aabbccddeeff"), "10" + "00112233445566778899aabbccddeeff");
 
     [Theory]
@@ -22,19 +22,19 @@ public sealed class FrameworkTypeTests
     public void Decimals_are_their_text_with_all_its_digits(string text)
     {
         var value = decimal.Parse(text, CultureInfo.InvariantCulture);
-        BothText(value, text);
+        RoundTripText(value, text);
         Assert.Equal(text, Serializer.Decode<decimal>(Serializer.Encode(value)).ToString(CultureInfo.InvariantCulture));
     }
 
     [Fact]
-    public void Dates_and_times_are_chronos_texts()
+    public void Dates_and_times_are_strings_in_chrono_format()
     {
-        BothText(new DateOnly(2024, 2, 29), "2024-02-29");
-        BothText(DateOnly.MinValue, "0001-01-01");
-        BothText(new TimeOnly(23, 5, 9), "23:05:09");
-        BothText(new TimeOnly(23, 5, 9, 120), "23:05:09.120");
-        BothText(new TimeOnly(1, 2, 3).Add(TimeSpan.FromMicroseconds(7)), "01:02:03.000007");
-        BothText(TimeOnly.MaxValue, "23:59:59.999999900");
+        RoundTripText(new DateOnly(2024, 2, 29), "2024-02-29");
+        RoundTripText(DateOnly.MinValue, "0001-01-01");
+        RoundTripText(new TimeOnly(23, 5, 9), "23:05:09");
+        RoundTripText(new TimeOnly(23, 5, 9, 120), "23:05:09.120");
+        RoundTripText(new TimeOnly(1, 2, 3).Add(TimeSpan.FromMicroseconds(7)), "01:02:03.000007");
+        RoundTripText(TimeOnly.MaxValue, "23:59:59.999999900");
         Assert.Equal(TimeOnly.MaxValue, Serializer.Decode<TimeOnly>(Serializer.Encode("23:59:60.5")));
     }
 
@@ -44,16 +44,16 @@ public sealed class FrameworkTypeTests
     [InlineData("page.html?x=1", UriKind.Relative)]
     public void Uris_are_their_text(string text, UriKind kind)
     {
-        BothText(new Uri(text, kind), text);
+        RoundTripText(new Uri(text, kind), text);
         Assert.Equal(kind == UriKind.Absolute, Serializer.Decode<Uri>(Serializer.Encode(text)).IsAbsoluteUri);
     }
 
     [Fact]
     public void Versions_are_their_text()
     {
-        BothText(new Version(1, 2, 3), "1.2.3");
-        BothText(new Version(1, 2), "1.2");
-        BothText(new Version(1, 2, 3, 4), "1.2.3.4");
+        RoundTripText(new Version(1, 2, 3), "1.2.3");
+        RoundTripText(new Version(1, 2), "1.2");
+        RoundTripText(new Version(1, 2, 3, 4), "1.2.3.4");
     }
 
     [Theory]
@@ -64,10 +64,10 @@ public sealed class FrameworkTypeTests
     [InlineData("-300", "ff01ac02")]
     [InlineData("18446744073709551615", "0102ffffffff0fffffffff0f")]
     public void Big_integers_are_a_sign_and_32_bit_digits(string text, string bytes) =>
-        Both(BigInteger.Parse(text, CultureInfo.InvariantCulture), bytes);
+        RoundTrip(BigInteger.Parse(text, CultureInfo.InvariantCulture), bytes);
 
     [Fact]
-    public void Every_big_integer_comes_back()
+    public void Random_big_integers_round_trip()
     {
         var random = new Random(7);
         for (var i = 0; i < 500; i++)
@@ -87,14 +87,14 @@ public sealed class FrameworkTypeTests
     [InlineData(typeof(TimeOnly), "0931323a30303a30305a")]
     [InlineData(typeof(Version), "0131")]
     [InlineData(typeof(BigInteger), "020101")]
-    public void What_is_none_is_refused(Type type, string hex) =>
+    public void Invalid_values_are_rejected(Type type, string hex) =>
         Assert.True((bool)GetType().GetMethod(nameof(IsRefused))!.MakeGenericMethod(type).Invoke(null, [hex])!);
 
     public static bool IsRefused<T>(string hex) =>
         Serializer.TryDecode<T>(Convert.FromHexString(hex), out _).Error == PostcardError.InvalidValue;
 
     [Fact]
-    public void Moments_are_read_in_every_form_that_Rust_has()
+    public void Timestamps_are_decoded_from_every_Rust_format()
     {
         var moment = new DateTimeOffset(2025, 10, 9, 8, 53, 20, TimeSpan.Zero).AddMilliseconds(250);
         Assert.Equal(moment, Serializer.Decode<DateTimeOffset>(Serializer.Encode("2025-10-09T08:53:20.250")));
@@ -109,12 +109,12 @@ public sealed class FrameworkTypeTests
     }
 
     [Fact]
-    public void A_moment_that_was_never_set_is_written() => BothText(default(DateTime), "0001-01-01T00:00:00Z");
+    public void A_default_DateTime_round_trips() => RoundTripText(default(DateTime), "0001-01-01T00:00:00Z");
 
-    private static void BothText<T>(T value, string text) =>
-        Both(value, Convert.ToHexStringLower([(byte)text.Length, .. Encoding.ASCII.GetBytes(text)]));
+    private static void RoundTripText<T>(T value, string text) =>
+        RoundTrip(value, Convert.ToHexStringLower([(byte)text.Length, .. Encoding.ASCII.GetBytes(text)]));
 
-    private static void Both<T>(T value, string hex)
+    private static void RoundTrip<T>(T value, string hex)
     {
         Assert.Equal(hex, Convert.ToHexStringLower(Serializer.Encode(value)));
         Assert.Equal(value, Serializer.Decode<T>(Convert.FromHexString(hex), PostcardForm.Canonical));

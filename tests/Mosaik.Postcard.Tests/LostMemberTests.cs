@@ -10,7 +10,7 @@ public sealed class LostMemberTests
     private static readonly PostcardSerializer Serializer = PostcardSerializer.Default;
 
     [Fact]
-    public void Members_that_nobody_can_set_are_named()
+    public void Members_that_cannot_be_set_are_named_in_the_error()
     {
         Refused<PrivateSetter>("'Count'");
         Refused<GetOnly>("'Name'");
@@ -29,7 +29,7 @@ public sealed class LostMemberTests
     }
 
     [Fact]
-    public void Members_that_are_left_out_on_purpose_are_no_loss()
+    public void Ignored_and_constant_members_are_allowed()
     {
         Assert.Equal([14], Serializer.Encode(new Ignored { Id = 7 }));
         Assert.Equal([], Serializer.Encode(new Constant()));

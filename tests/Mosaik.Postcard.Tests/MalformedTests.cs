@@ -41,7 +41,7 @@ public sealed class MalformedTests
     [InlineData("ffffffffffffffffff01")]
     [InlineData("ffffffff7f")]
     [InlineData("8080808010")]
-    public void Claims_beyond_the_input_take_no_memory(string count)
+    public void Counts_larger_than_the_input_do_not_allocate(string count)
     {
         Decode<List<ulong>>("00");
         Decode<Dictionary<ulong, ulong>>("00");
@@ -77,12 +77,12 @@ public sealed class MalformedTests
     }
 
     [Fact]
-    public void A_type_that_two_threads_use_first_at_once_is_read_by_both()
+    public void Concurrent_first_use_of_a_type_succeeds_on_both_threads()
     {
         var bytes = Serializer.Encode(new byte[70_000]);
         PostcardResult? other = null;
         PostcardSerializer serializer = null!;
-        var converter = new SlowlyMeasured(() =>
+        var converter = new SizeCallbackConverter(() =>
         {
             var thread = new Thread(() => other = serializer.TryDecode<List<Measured>>(bytes, out _));
             thread.Start();
@@ -167,7 +167,7 @@ public sealed class MalformedTests
         Serializer.Decode<DateTimeOffset>(Serializer.Encode(text)));
 
     [Fact]
-    public void Durations_beyond_the_clr_type_are_the_longest_it_has()
+    public void Durations_out_of_range_are_clamped_to_the_maximum_TimeSpan()
     {
         Assert.Equal(TimeSpan.MaxValue, Serializer.Decode<TimeSpan>(Convert.FromHexString("ffffffffffffffffff0100")));
         Assert.Equal(TimeSpan.MaxValue, Serializer.Decode<TimeSpan>(Convert.FromHexString("ffffffffffffffffff01ffffffff0f")));
@@ -183,7 +183,7 @@ public sealed class MalformedTests
     }
 
     [Fact]
-    public void Unencodable_values_are_refused_with_the_way_to_them()
+    public void Encoding_errors_include_the_member_path()
     {
         Assert.EndsWith(
             "(reached through Collections.Orders → Order.Symbol)",
@@ -204,18 +204,18 @@ public sealed class MalformedTests
     }
 
     [Fact]
-    public void Unencodable_values_leave_nothing_behind()
+    public void Unencodable_values_write_no_output()
     {
-        Nothing(("x", "\ud800"));
-        Nothing(("x", new string('a', 100) + "\udc00"));
-        Nothing(("x", (Side)3));
-        Nothing(("x", (Side)(-1)));
-        Nothing(("x", default(ImmutableArray<int>)));
-        Nothing<(string, Shape)>(("x", new Shape.Stranger()));
-        Nothing<(string, string)>(("x", null!));
-        Nothing<(string, List<Order>)>(("x", [null!]));
-        Nothing<(string, Order)>(("x", null!));
-        Nothing<Order>(null!);
+        AssertWritesNothing(("x", "\ud800"));
+        AssertWritesNothing(("x", new string('a', 100) + "\udc00"));
+        AssertWritesNothing(("x", (Side)3));
+        AssertWritesNothing(("x", (Side)(-1)));
+        AssertWritesNothing(("x", default(ImmutableArray<int>)));
+        AssertWritesNothing<(string, Shape)>(("x", new Shape.Stranger()));
+        AssertWritesNothing<(string, string)>(("x", null!));
+        AssertWritesNothing<(string, List<Order>)>(("x", [null!]));
+        AssertWritesNothing<(string, Order)>(("x", null!));
+        AssertWritesNothing<Order>(null!);
     }
 
     private readonly record struct Level8(byte Value);
@@ -223,7 +223,7 @@ public sealed class MalformedTests
     private sealed record Measured(Level8 Level);
 
     /// <summary>Runs a callback while the minimum size of a containing type is computed for the first time.</summary>
-    private sealed class SlowlyMeasured(Action measuring) : PostcardConverter<Level8>
+    private sealed class SizeCallbackConverter(Action measuring) : PostcardConverter<Level8>
     {
         private int _asked;
 
@@ -247,7 +247,7 @@ public sealed class MalformedTests
         }
     }
 
-    private static void Nothing<T>(T value)
+    private static void AssertWritesNothing<T>(T value)
     {
         var output = new ArrayBufferWriter<byte>();
         Assert.Throws<PostcardEncodeException>(() => Serializer.Encode(output, value));

@@ -16,7 +16,7 @@ public sealed class MutationTests
     ];
 
     [Fact]
-    public void Mutated_input_ends_in_a_result_within_bounds()
+    public void Decoding_mutated_input_returns_a_result_in_bounded_memory()
     {
         var random = new Random(20_251_009);
         var corpus = Samples.All.Select(static s => s.Encoded).ToArray();
@@ -27,11 +27,11 @@ public sealed class MutationTests
             sample.Decode(sample.Encoded, PostcardForm.Canonical);
             var seed = sample.Encoded;
             for (var i = 0; i < MutationsPerSample; i++)
-                seed = Try(sample, Mutate(i % 16 == 0 ? sample.Encoded : seed, corpus, random));
+                seed = CheckDecoding(sample, Mutate(i % 16 == 0 ? sample.Encoded : seed, corpus, random));
         }
     }
 
-    private static byte[] Try(Samples.Sample sample, byte[] input)
+    private static byte[] CheckDecoding(Samples.Sample sample, byte[] input)
     {
         var before = GC.GetAllocatedBytesForCurrentThread();
         var result = sample.Decode(input, PostcardForm.Lenient);
@@ -91,20 +91,20 @@ public sealed class MutationTests
         input[0] = 0xA0;
         input[1] = 0x8D;
         input[2] = 0x06; // 100,000 elements
-        Within<List<bool>>(input);
-        Within<List<Wrapper>>(input);
-        Within<List<string>>(input);
-        Within<List<byte[]>>(input);
-        Within<List<Optional<Order>>>(input);
-        Within<HashSet<byte>>(input);
-        Within<HashSet<ulong>>(input);
-        Within<Queue<byte>>(input);
-        Within<LinkedList<Side>>(input);
-        Within<System.Collections.Immutable.ImmutableList<sbyte>>(input);
-        Within<SortedSet<int>>(input);
+        AssertLinearAllocation<List<bool>>(input);
+        AssertLinearAllocation<List<Wrapper>>(input);
+        AssertLinearAllocation<List<string>>(input);
+        AssertLinearAllocation<List<byte[]>>(input);
+        AssertLinearAllocation<List<Optional<Order>>>(input);
+        AssertLinearAllocation<HashSet<byte>>(input);
+        AssertLinearAllocation<HashSet<ulong>>(input);
+        AssertLinearAllocation<Queue<byte>>(input);
+        AssertLinearAllocation<LinkedList<Side>>(input);
+        AssertLinearAllocation<System.Collections.Immutable.ImmutableList<sbyte>>(input);
+        AssertLinearAllocation<SortedSet<int>>(input);
     }
 
-    private static void Within<T>(byte[] input)
+    private static void AssertLinearAllocation<T>(byte[] input)
     {
         Samples.Serializer.TryDecode<T>(input.AsSpan(0, 1), out _);
         Samples.Serializer.TryDecode<T>(input, out _);

@@ -3,7 +3,7 @@ namespace Mosaik.Postcard.Tests;
 public sealed class OptionalTests
 {
     [Fact]
-    public void A_null_reference_is_nothing()
+    public void A_null_reference_has_no_value()
     {
         Optional<string> nothing = null;
         string? maybe = null;
@@ -14,7 +14,7 @@ public sealed class OptionalTests
     }
 
     [Fact]
-    public void Nothing_inside_an_option_is_a_value()
+    public void A_null_nullable_inside_an_optional_is_a_value()
     {
         Optional<int?> inner = (int?)null;
         Assert.True(inner.HasValue);

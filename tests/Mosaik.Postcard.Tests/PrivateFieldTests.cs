@@ -9,38 +9,38 @@ namespace Mosaik.Postcard.Tests;
 public sealed class PrivateFieldTests
 {
     [Fact]
-    public void A_list_behind_a_getter_is_refused_by_name_as_soon_as_it_holds_something()
+    public void A_non_empty_private_list_is_rejected_with_the_name_of_its_getter()
     {
         var order = new Order { Id = 7 };
         Assert.Equal([7], Encode(order));
         order.Add("tea");
         for (var again = 0; again < 2; again++)
-            Assert.Contains("'Lines'", Refusal(order), StringComparison.Ordinal);
-        Assert.Contains("'Lines'", Refusal<List<Order>>([new Order(), order]), StringComparison.Ordinal);
+            Assert.Contains("'Lines'", EncodeError(order), StringComparison.Ordinal);
+        Assert.Contains("'Lines'", EncodeError<List<Order>>([new Order(), order]), StringComparison.Ordinal);
     }
 
     [Fact]
-    public void So_are_a_number_a_sequence_of_another_name_and_a_list_that_has_outgrown_its_beginning()
+    public void A_modified_counter_set_or_prefilled_list_is_rejected()
     {
         var (counter, bag, seeded) = (new Counter(), new Bag(), new Seeded());
         Assert.Equal([0, 0, 0], [.. Encode(counter), .. Encode(bag), .. Encode(seeded)]);
         counter.Up();
         bag.Put(1);
         seeded.Add(2);
-        Assert.Contains("'Count'", Refusal(counter), StringComparison.Ordinal);
-        Assert.Contains("'Content'", Refusal(bag), StringComparison.Ordinal);
-        Assert.Contains("'Items'", Refusal(seeded), StringComparison.Ordinal);
+        Assert.Contains("'Count'", EncodeError(counter), StringComparison.Ordinal);
+        Assert.Contains("'Content'", EncodeError(bag), StringComparison.Ordinal);
+        Assert.Contains("'Items'", EncodeError(seeded), StringComparison.Ordinal);
     }
 
     [Fact]
-    public void Caches_what_the_constructor_derives_and_what_is_left_out_on_purpose_are_sent_as_ever()
+    public void Cached_derived_and_ignored_fields_do_not_affect_encoding()
     {
         Assert.Equal([3, .. "a b"u8], Encode(new Sentence("a b")));
         Assert.Equal([5, .. "a b c"u8], Encode(new Sentence("a b c")));
     }
 
     [Fact]
-    public void A_field_with_a_shape_is_sent()
+    public void A_field_marked_with_PropertyShape_is_serialized()
     {
         var sent = new Shaped();
         sent.Add(4);
@@ -49,7 +49,7 @@ public sealed class PrivateFieldTests
 
     private static byte[] Encode<T>(T value) => PostcardSerializer.Default.GetConverter<T>().Encode(value);
 
-    private static string Refusal<T>(T value) => Assert.Throws<PostcardEncodeException>(() => Encode(value)).Message;
+    private static string EncodeError<T>(T value) => Assert.Throws<PostcardEncodeException>(() => Encode(value)).Message;
 
     public sealed class Order
     {

@@ -116,7 +116,7 @@ public sealed class RoundTripTests
     }
 
     [Fact]
-    public void Runs_of_integers_equal_their_numbers_one_by_one()
+    public void Integer_arrays_match_scalar_encoding()
     {
         // Values around every varint length boundary, in runs that start and end anywhere within a SIMD vector.
         uint[] borders = [0, 1, 63, 64, 127, 128, 129, 8191, 8192, 16383, 16384, 16385, 1 << 21, (1 << 28) - 1, 1 << 28, uint.MaxValue];
@@ -179,14 +179,14 @@ public sealed class RoundTripTests
     }
 
     [Fact]
-    public void Every_sample_comes_back_to_the_same_bytes()
+    public void Every_sample_round_trips_to_the_same_bytes()
     {
         foreach (var sample in Samples.All)
             Assert.Equal(sample.Encoded, sample.DecodeAndEncode(sample.Encoded, PostcardForm.Canonical));
     }
 
     [Fact]
-    public void Bytes_behind_the_value_are_ignored_in_lenient_form_only()
+    public void Trailing_bytes_are_ignored_in_lenient_form_only()
     {
         foreach (var sample in Samples.All)
         {

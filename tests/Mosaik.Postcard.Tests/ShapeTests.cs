@@ -18,21 +18,21 @@ public sealed class ShapeTests
     }
 
     [Fact]
-    public void Records_follow_their_parameters() =>
+    public void Records_are_encoded_in_parameter_order() =>
         Assert.Equal("ac0205070104424f4e4401", Hex(new Order(300, 5, 7, 1, "BOND", -1)));
 
     [Fact]
     public void Order_attribute_wins_over_the_parameters() => Assert.Equal("010203", Hex(new Reordered(3, 1, 2)));
 
     [Fact]
-    public void Members_behind_the_parameters_come_last() =>
+    public void Non_positional_members_come_last() =>
         Assert.Equal("010203", Hex(new PositionalAndMore(1, 2) { Third = 3 }));
 
     [Fact]
     public void Inherited_members_stay_at_their_parameter() => Assert.Equal("0201", Hex(new Derived(2, 1)));
 
     [Fact]
-    public void Classes_follow_their_declaration() => Assert.Equal("0102", Hex(new ByConstructor(2, 1)));
+    public void Classes_are_encoded_in_declaration_order() => Assert.Equal("0102", Hex(new ByConstructor(2, 1)));
 
     [Fact]
     public void Private_setters_and_constructors_are_used_on_request()
@@ -70,7 +70,7 @@ public sealed class ShapeTests
         Assert.Equal("00020406" + new string('0', 64), Hex(Four()));
 
     [Fact]
-    public void Named_and_given_converters_are_used() => Assert.Equal(
+    public void Attribute_and_registered_converters_are_used() => Assert.Equal(
         "0201" + new string('0', 62) + "07" + "020201" + "0403",
         Hex(new Custom(new(1, 2), new(0, 7), [new(1, 2), new(3, 4)])));
 
@@ -160,7 +160,7 @@ public sealed class ShapeTests
         Assert.Contains("DatumFormat.Json()", Assert.Throws<NotSupportedException>(() => Serializer.GetConverter<object>()).Message, StringComparison.Ordinal);
 
     [Fact]
-    public void An_enum_has_its_own_converter_wherever_it_stands()
+    public void A_custom_enum_converter_applies_at_top_level_and_in_members()
     {
         Assert.Equal("07", Hex(new HasLevel(Level.High)));
         Assert.Equal([7], Serializer.Encode(Level.High));
@@ -168,7 +168,7 @@ public sealed class ShapeTests
     }
 
     [Fact]
-    public void Refusal_names_the_way_to_the_type() => Assert.Contains(
+    public void The_error_for_an_unsupported_type_includes_the_member_path() => Assert.Contains(
         "Holder.Inner → Deep.Id",
         Assert.Throws<NotSupportedException>(() => Serializer.GetConverter<Holder>()).Message,
         StringComparison.Ordinal);

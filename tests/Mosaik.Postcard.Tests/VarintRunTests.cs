@@ -32,7 +32,7 @@ public sealed class VarintRunTests
             _ => mixed,
         }));
 
-    private static Gen<byte[]> Images { get; } = Gen.Select(Gen.Byte, Gen.Int[0, 30], static (value, kind) => kind switch
+    private static Gen<byte[]> Encodings { get; } = Gen.Select(Gen.Byte, Gen.Int[0, 30], static (value, kind) => kind switch
         {
             0 => value,
             1 => (byte)0x80,
@@ -66,7 +66,7 @@ public sealed class VarintRunTests
     }
 
     [Fact]
-    public void Every_short_number_at_every_place()
+    public void Short_numbers_round_trip_at_every_position()
     {
         for (var number = -0x2100; number <= 0x4100; number += number is > -0x90 and < 0x110 ? 1 : 97)
         {
@@ -75,34 +75,34 @@ public sealed class VarintRunTests
                 var numbers = new int[33];
                 Array.Fill(numbers, place % 2 == 0 ? 1 : 1000);
                 numbers[place] = number;
-                var image = Serializer.Encode(numbers);
-                Assert.Equal(OneByOne(numbers, static (ref w, v) => w.WriteInt32(v)), image);
-                Assert.Equal(numbers, Serializer.Decode<int[]>(image, PostcardForm.Canonical));
+                var encoded = Serializer.Encode(numbers);
+                Assert.Equal(EncodeScalar(numbers, static (ref w, v) => w.WriteInt32(v)), encoded);
+                Assert.Equal(numbers, Serializer.Decode<int[]>(encoded, PostcardForm.Canonical));
             }
         }
     }
 
     [Fact]
-    public void An_overlong_number_is_refused_only_in_canonical_form_and_at_its_place()
+    public void An_overlong_number_is_rejected_with_its_offset_in_canonical_form_only()
     {
         for (var place = 0; place < 40; place++)
         {
-            byte[] image = [40, .. Enumerable.Repeat((byte)5, place), 0x85, 0x00, .. Enumerable.Repeat((byte)5, 39 - place)];
-            Assert.Equal(Enumerable.Repeat(5u, 40), Serializer.Decode<uint[]>(image));
+            byte[] encoded = [40, .. Enumerable.Repeat((byte)5, place), 0x85, 0x00, .. Enumerable.Repeat((byte)5, 39 - place)];
+            Assert.Equal(Enumerable.Repeat(5u, 40), Serializer.Decode<uint[]>(encoded));
             Assert.Equal(
                 new PostcardResult(PostcardError.NotCanonical, 1 + place),
-                Serializer.TryDecode<uint[]>(image, out _, PostcardForm.Canonical));
+                Serializer.TryDecode<uint[]>(encoded, out _, PostcardForm.Canonical));
         }
     }
 
     [Fact]
-    public void A_number_out_of_range_is_refused_at_its_place()
+    public void A_number_out_of_range_is_rejected_with_its_offset()
     {
         for (var place = 0; place < 40; place++)
         {
-            byte[] image = [40, .. Enumerable.Repeat((byte)5, place), 0x80, 0x80, 0x04, .. Enumerable.Repeat((byte)5, 39 - place)];
+            byte[] encoded = [40, .. Enumerable.Repeat((byte)5, place), 0x80, 0x80, 0x04, .. Enumerable.Repeat((byte)5, 39 - place)];
             Assert.Equal(
-                new PostcardResult(PostcardError.VarintRange, 1 + place), Serializer.TryDecode<ushort[]>(image, out _));
+                new PostcardResult(PostcardError.VarintRange, 1 + place), Serializer.TryDecode<ushort[]>(encoded, out _));
         }
     }
 
@@ -111,25 +111,25 @@ public sealed class VarintRunTests
         Runs.ForAll(run =>
         {
             var numbers = Array.ConvertAll(run, v => narrow(v));
-            var image = Serializer.Encode(numbers);
-            return image.AsSpan().SequenceEqual(OneByOne(numbers, write))
-                && Serializer.Decode<T[]>(image, PostcardForm.Canonical).AsSpan().SequenceEqual(numbers)
-                && Serializer.Decode<List<T>>([.. image, 0x80, 0x80]).SequenceEqual(numbers);
+            var encoded = Serializer.Encode(numbers);
+            return encoded.AsSpan().SequenceEqual(EncodeScalar(numbers, write))
+                && Serializer.Decode<T[]>(encoded, PostcardForm.Canonical).AsSpan().SequenceEqual(numbers)
+                && Serializer.Decode<List<T>>([.. encoded, 0x80, 0x80]).SequenceEqual(numbers);
         });
-        Gen.Select(Images, Gen.Int[0, MaxLength]).ForAll((content, count) =>
+        Gen.Select(Encodings, Gen.Int[0, MaxLength]).ForAll((content, count) =>
         {
-            byte[] image = [(byte)count, .. content];
-            return Agrees(image, count, PostcardForm.Lenient, read) && Agrees(image, count, PostcardForm.Canonical, read);
+            byte[] encoded = [(byte)count, .. content];
+            return Agrees(encoded, count, PostcardForm.Lenient, read) && Agrees(encoded, count, PostcardForm.Canonical, read);
         });
     }
 
-    private static bool Agrees<T>(byte[] image, int count, PostcardForm form, ReadOne<T> read)
+    private static bool Agrees<T>(byte[] encoded, int count, PostcardForm form, ReadOne<T> read)
     {
-        var result = Serializer.TryDecode<T[]>(image, out var numbers, form);
+        var result = Serializer.TryDecode<T[]>(encoded, out var numbers, form);
         // A count that the input cannot cover is refused before anything is read.
-        if (count > image.Length - 1)
+        if (count > encoded.Length - 1)
             return !result.IsSuccess;
-        var reader = new PostcardReader(image, form);
+        var reader = new PostcardReader(encoded, form);
         reader.TryReadByte(out _);
         var expected = new T[count];
         foreach (ref var number in expected.AsSpan())
@@ -143,7 +143,7 @@ public sealed class VarintRunTests
             : result == new PostcardResult(PostcardError.None, reader.Position) && numbers.AsSpan().SequenceEqual(expected);
     }
 
-    private static byte[] OneByOne<T>(T[] numbers, WriteOne<T> write)
+    private static byte[] EncodeScalar<T>(T[] numbers, WriteOne<T> write)
     {
         var writer = new PostcardWriter(new byte[16]);
         try

@@ -39,7 +39,7 @@ public sealed class VectorTests
     {
         var vector = new Vector(json);
         Assert.Equal(name, vector.Name);
-        Both(vector, vector.TypeOr("u64"), vector.Value.GetString()!);
+        RoundTrip(vector, vector.TypeOr("u64"), vector.Value.GetString()!);
     }
 
     [Theory]
@@ -108,56 +108,56 @@ public sealed class VectorTests
         var value = vector.Value;
         switch (vector.TypeOr(""))
         {
-            case "bool": Both(vector, value.GetBoolean()); break;
-            case "f32": Both(vector, value.GetSingle()); break;
+            case "bool": RoundTrip(vector, value.GetBoolean()); break;
+            case "f32": RoundTrip(vector, value.GetSingle()); break;
             case "f64":
-                Both(vector, value.ValueKind == JsonValueKind.Number
+                RoundTrip(vector, value.ValueKind == JsonValueKind.Number
                     ? value.GetDouble()
                     : BitConverter.UInt64BitsToDouble(ulong.Parse(value.GetProperty("bits").GetString()!, NumberStyles.HexNumber, Invariant)));
                 break;
-            case "char": Both(vector, Rune.GetRuneAt(value.GetString()!, 0)); break;
-            case "string": Both(vector, value.GetString()!); break;
-            case "bytes": BothBytes(vector, Convert.FromHexString(value.GetProperty("hex").GetString()!)); break;
-            case "Vec<u8>": BothBytes(vector, Numbers<byte>(value)); break;
-            case "[u8;3]": BothFixed(vector, Fill<ThreeBytes>(Numbers<byte>(value))); break;
-            case "()": Both(vector, new Unit()); break;
-            case "(u8,string)": Both(vector, (value[0].GetByte(), value[1].GetString()!)); break;
-            case "Option<u32>": Both<uint?>(vector, value.ValueKind == JsonValueKind.Null ? null : value.GetUInt32()); break;
-            case "Option<Option<u8>>": Both(vector, new Optional<byte?>(null)); break;
-            case "enum[A,B,C]": Both(vector, (Side)"ABC".IndexOf(value.GetString()!, StringComparison.Ordinal)); break;
-            case "enum[A,B(u16)]": Both<AOrB>(vector, new AOrB.B(value.GetProperty("B").GetUInt16())); break;
-            case "enum of 201 unit variants": Both(vector, (ManyVariants)value.GetProperty("index").GetInt32()); break;
-            case "Vec<u32>": BothSequence(vector, Numbers<uint>(value)); break;
-            case "BTreeSet<Digest>": BothDigests(vector, value.GetArrayLength()); break;
+            case "char": RoundTrip(vector, Rune.GetRuneAt(value.GetString()!, 0)); break;
+            case "string": RoundTrip(vector, value.GetString()!); break;
+            case "bytes": RoundTripBytes(vector, Convert.FromHexString(value.GetProperty("hex").GetString()!)); break;
+            case "Vec<u8>": RoundTripBytes(vector, Numbers<byte>(value)); break;
+            case "[u8;3]": RoundTripFixed(vector, Fill<ThreeBytes>(Numbers<byte>(value))); break;
+            case "()": RoundTrip(vector, new Unit()); break;
+            case "(u8,string)": RoundTrip(vector, (value[0].GetByte(), value[1].GetString()!)); break;
+            case "Option<u32>": RoundTrip<uint?>(vector, value.ValueKind == JsonValueKind.Null ? null : value.GetUInt32()); break;
+            case "Option<Option<u8>>": RoundTrip(vector, new Optional<byte?>(null)); break;
+            case "enum[A,B,C]": RoundTrip(vector, (Side)"ABC".IndexOf(value.GetString()!, StringComparison.Ordinal)); break;
+            case "enum[A,B(u16)]": RoundTrip<AOrB>(vector, new AOrB.B(value.GetProperty("B").GetUInt16())); break;
+            case "enum of 201 unit variants": RoundTrip(vector, (ManyVariants)value.GetProperty("index").GetInt32()); break;
+            case "Vec<u32>": RoundTripSequence(vector, Numbers<uint>(value)); break;
+            case "BTreeSet<Digest>": RoundTripDigests(vector, value.GetArrayLength()); break;
             case "BTreeMap<string,u64>":
                 var entries = value.EnumerateObject().ToDictionary(p => p.Name, p => p.Value.GetUInt64());
-                BothEquivalent(vector, new Dictionary<string, ulong>(entries.Reverse()));
-                BothEquivalent(vector, new SortedDictionary<string, ulong>(entries, StringComparer.Ordinal));
+                RoundTripEquivalent(vector, new Dictionary<string, ulong>(entries.Reverse()));
+                RoundTripEquivalent(vector, new SortedDictionary<string, ulong>(entries, StringComparer.Ordinal));
                 break;
-            case "Ipv4Addr": BothFixed(vector, Fill<FourBytes>(IPAddress.Parse(value.GetString()!).GetAddressBytes())); break;
-            case "Ipv6Addr": BothFixed(vector, Fill<SixteenBytes>(IPAddress.Parse(value.GetString()!).GetAddressBytes())); break;
-            case "IpAddr": Both(vector, IPAddress.Parse(value.GetString()!)); break;
+            case "Ipv4Addr": RoundTripFixed(vector, Fill<FourBytes>(IPAddress.Parse(value.GetString()!).GetAddressBytes())); break;
+            case "Ipv6Addr": RoundTripFixed(vector, Fill<SixteenBytes>(IPAddress.Parse(value.GetString()!).GetAddressBytes())); break;
+            case "IpAddr": RoundTrip(vector, IPAddress.Parse(value.GetString()!)); break;
             case "SocketAddr":
                 var endPoint = IPEndPoint.Parse(value.GetString()!);
                 Assert.Equal(vector.Expected, Hex(Serializer.Encode(endPoint)));
                 endPoint.Address = new IPAddress(endPoint.Address.GetAddressBytes());
-                Both(vector, endPoint);
+                RoundTrip(vector, endPoint);
                 break;
             case "Duration":
                 var exact = new TimeSpan(value.GetProperty("secs").GetInt64() * TimeSpan.TicksPerSecond)
                     + new TimeSpan(value.GetProperty("nanos").GetInt64() / 100);
                 Assert.Equal(exact, Serializer.Decode<TimeSpan>(vector.ExpectedBytes));
                 if (value.GetProperty("nanos").GetInt64() % 100 == 0)
-                    Both(vector, exact);
+                    RoundTrip(vector, exact);
                 break;
             case "DateTime<Utc>":
                 Timestamp(vector, value.GetString()!);
                 break;
-            case "Version": Both(vector, new SemanticVersion(value.GetString()!)); break;
-            case "RelayUrl": Both(vector, value.GetString()!); break;
-            case "Digest": BothFixed(vector, Fill<ThirtyTwoBytes>(vector.ExpectedBytes)); break;
+            case "Version": RoundTrip(vector, new SemanticVersion(value.GetString()!)); break;
+            case "RelayUrl": RoundTrip(vector, value.GetString()!); break;
+            case "Digest": RoundTripFixed(vector, Fill<ThirtyTwoBytes>(vector.ExpectedBytes)); break;
             case "u8" or "i8" or "u16" or "i32":
-                Both(vector, vector.TypeOr(""), value.GetRawText());
+                RoundTrip(vector, vector.TypeOr(""), value.GetRawText());
                 break;
             case var type: throw new InvalidOperationException($"{name}: unknown type {type}");
         }
@@ -172,72 +172,72 @@ public sealed class VectorTests
         // Nanoseconds below 100 do not fit the CLR type, so only that vector cannot be produced.
         if (text.Length <= 28 || text.EndsWith("00Z", StringComparison.Ordinal))
         {
-            Both(vector, exact);
-            Both(vector, exact.ToOffset(TimeSpan.FromHours(5)));
-            Both(vector, exact.UtcDateTime);
+            RoundTrip(vector, exact);
+            RoundTrip(vector, exact.ToOffset(TimeSpan.FromHours(5)));
+            RoundTrip(vector, exact.UtcDateTime);
         }
     }
 
-    private static void BothDigests(Vector vector, int count)
+    private static void RoundTripDigests(Vector vector, int count)
     {
         var bytes = vector.ExpectedBytes;
         Assert.Equal(count, bytes[0]);
         var keys = Enumerable.Range(0, count)
             .Select(i => Serializer.Decode<Key32>(bytes.AsSpan(1 + (32 * i), 32))).Reverse().ToHashSet();
-        BothEquivalent(vector, keys);
+        RoundTripEquivalent(vector, keys);
     }
 
-    private static void BothBytes(Vector vector, byte[] bytes)
+    private static void RoundTripBytes(Vector vector, byte[] bytes)
     {
-        Both(vector, bytes);
-        Both(vector, bytes.ToList());
+        RoundTrip(vector, bytes);
+        RoundTrip(vector, bytes.ToList());
         Assert.Equal(vector.Expected, Hex(Serializer.Encode<Memory<byte>>(bytes)));
         Assert.Equal(vector.Expected, Hex(Serializer.Encode<ReadOnlyMemory<byte>>(bytes)));
         Assert.Equal(bytes, Serializer.Decode<ReadOnlyMemory<byte>>(vector.ExpectedBytes).ToArray());
         Assert.Equal(bytes, Serializer.Decode<Memory<byte>>(vector.ExpectedBytes).ToArray());
     }
 
-    private static void BothSequence(Vector vector, uint[] numbers)
+    private static void RoundTripSequence(Vector vector, uint[] numbers)
     {
-        Both(vector, numbers);
-        Both(vector, numbers.ToList());
-        Both(vector, new Queue<uint>(numbers));
+        RoundTrip(vector, numbers);
+        RoundTrip(vector, numbers.ToList());
+        RoundTrip(vector, new Queue<uint>(numbers));
     }
 
-    private static void Both(Vector vector, string type, string number)
+    private static void RoundTrip(Vector vector, string type, string number)
     {
         switch (type)
         {
-            case "u8": Both(vector, byte.Parse(number, Invariant)); break;
-            case "i8": Both(vector, sbyte.Parse(number, Invariant)); break;
-            case "u16": Both(vector, ushort.Parse(number, Invariant)); break;
-            case "i16": Both(vector, short.Parse(number, Invariant)); break;
-            case "i32": Both(vector, int.Parse(number, Invariant)); break;
+            case "u8": RoundTrip(vector, byte.Parse(number, Invariant)); break;
+            case "i8": RoundTrip(vector, sbyte.Parse(number, Invariant)); break;
+            case "u16": RoundTrip(vector, ushort.Parse(number, Invariant)); break;
+            case "i16": RoundTrip(vector, short.Parse(number, Invariant)); break;
+            case "i32": RoundTrip(vector, int.Parse(number, Invariant)); break;
             case "u64":
-                Both(vector, ulong.Parse(number, Invariant));
+                RoundTrip(vector, ulong.Parse(number, Invariant));
                 if (uint.TryParse(number, Invariant, out var u32))
-                    Both(vector, u32);
+                    RoundTrip(vector, u32);
                 break;
-            case "i64": Both(vector, long.Parse(number, Invariant)); break;
-            case "u128": Both(vector, UInt128.Parse(number, Invariant)); break;
-            case "i128": Both(vector, Int128.Parse(number, Invariant)); break;
+            case "i64": RoundTrip(vector, long.Parse(number, Invariant)); break;
+            case "u128": RoundTrip(vector, UInt128.Parse(number, Invariant)); break;
+            case "i128": RoundTrip(vector, Int128.Parse(number, Invariant)); break;
             default: throw new InvalidOperationException($"unknown type {type}");
         }
     }
 
-    private static void Both<T>(Vector vector, T value)
+    private static void RoundTrip<T>(Vector vector, T value)
     {
         Assert.Equal(vector.Expected, Hex(Serializer.Encode(value)));
         Assert.Equal(value, Serializer.Decode<T>(vector.ExpectedBytes, PostcardForm.Canonical));
     }
 
-    private static void BothEquivalent<T>(Vector vector, T value)
+    private static void RoundTripEquivalent<T>(Vector vector, T value)
     {
         Assert.Equal(vector.Expected, Hex(Serializer.Encode(value)));
         Assert.Equivalent(value, Serializer.Decode<T>(vector.ExpectedBytes, PostcardForm.Canonical), strict: true);
     }
 
-    private static void BothFixed<T>(Vector vector, T value)
+    private static void RoundTripFixed<T>(Vector vector, T value)
         where T : unmanaged
     {
         Assert.Equal(vector.Expected, Hex(Serializer.Encode(value)));

@@ -50,7 +50,7 @@ internal sealed class PeerClient(PeerOptions options)
         }
 
         var code = await work;
-        PrintMarks(connection);
+        PrintEcnState(connection);
         if (connection.CloseInfo is { IsRemote: true, Kind: not QuicCloseKind.Application } && code != ExitCode.Ok)
             code = ExitCode.Lost;
         else if (connection.CloseInfo is not null && code != ExitCode.Ok)
@@ -61,7 +61,7 @@ internal sealed class PeerClient(PeerOptions options)
     }
 
     /// <summary>Prints the result of ECN validation.</summary>
-    private static void PrintMarks(QuicConnection connection)
+    private static void PrintEcnState(QuicConnection connection)
     {
         var marking = connection.Driver.Core.Recovery.Congestion.Ecn;
         JsonLine.Event("marks", PeerEndpoint.NumberOf(connection))

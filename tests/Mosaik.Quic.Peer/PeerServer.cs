@@ -48,12 +48,12 @@ internal sealed class PeerServer(PeerOptions options)
     private void OnConnectionClosed(QuicCloseInfo info)
     {
         if (info.Kind == QuicCloseKind.StatelessReset || (info is { Kind: QuicCloseKind.Transport, Code: not 0 }))
-            Note(Volatile.Read(ref _accepted) == 0 ? ExitCode.Handshake : ExitCode.Lost);
+            RecordFailure(Volatile.Read(ref _accepted) == 0 ? ExitCode.Handshake : ExitCode.Lost);
         if (Volatile.Read(ref _accepted) == 0)
             _firstEnded.TrySetResult();
     }
 
-    private void Note(ExitCode code) => Interlocked.CompareExchange(ref _code, (int)code, 0);
+    private void RecordFailure(ExitCode code) => Interlocked.CompareExchange(ref _code, (int)code, 0);
 
     private async Task AcceptAsync(PeerEndpoint peer)
     {
@@ -89,7 +89,7 @@ internal sealed class PeerServer(PeerOptions options)
         catch (QuicException e)
         {
             JsonLine.Warn(e.Message);
-            Note(ExitCode.Data);
+            RecordFailure(ExitCode.Data);
         }
         await connection.WaitClosedAsync();
         await bidirectional;
@@ -146,7 +146,7 @@ internal sealed class PeerServer(PeerOptions options)
     private async Task EndStreamAsync(PeerEndpoint peer, QuicConnection connection, bool ok)
     {
         if (!ok)
-            Note(ExitCode.Data);
+            RecordFailure(ExitCode.Data);
         if (options.Close is not { } close)
             return;
         peer.EndImpairment();

@@ -28,19 +28,19 @@ internal sealed class PeerTrace(long number, bool verbose, Action<QuicCloseInfo>
     }
 
     public override void PacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting) =>
-        Say(now, $"sent {level} {packetNumber}, {size} bytes{(ackEliciting ? "" : ", not ack-eliciting")}");
+        Log(now, $"sent {level} {packetNumber}, {size} bytes{(ackEliciting ? "" : ", not ack-eliciting")}");
 
     public override void PacketReceived(
         TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, ReadOnlySpan<byte> payload) =>
-        Say(now, $"received {level} {packetNumber}, {size} bytes");
+        Log(now, $"received {level} {packetNumber}, {size} bytes");
 
     public override void PacketDropped(TimeSpan now, PacketDropReason reason, int size) =>
-        Say(now, $"dropped {size} bytes: {reason}");
+        Log(now, $"dropped {size} bytes: {reason}");
 
-    public override void PacketsLost(TimeSpan now, EncryptionLevel level, int count) => Say(now, $"lost {count} {level}");
+    public override void PacketsLost(TimeSpan now, EncryptionLevel level, int count) => Log(now, $"lost {count} {level}");
 
     public override void MetricsUpdated(TimeSpan now, TimeSpan smoothedRtt, long congestionWindow, long bytesInFlight) =>
-        Say(now, $"rtt {smoothedRtt.TotalMilliseconds:f3} ms, window {congestionWindow}, in flight {bytesInFlight}");
+        Log(now, $"rtt {smoothedRtt.TotalMilliseconds:f3} ms, window {congestionWindow}, in flight {bytesInFlight}");
 
     public override void PathChanged(TimeSpan now, in PathAddress path, bool validated) =>
         JsonLine.Event("path", number)
@@ -65,7 +65,7 @@ internal sealed class PeerTrace(long number, bool verbose, Action<QuicCloseInfo>
         onClosed(close);
     }
 
-    private void Say(TimeSpan now, string what)
+    private void Log(TimeSpan now, string what)
     {
         if (verbose)
             Console.Error.WriteLine($"{now.TotalMilliseconds,12:f3} {number} {what}");

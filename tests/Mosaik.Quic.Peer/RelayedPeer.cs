@@ -11,10 +11,10 @@ namespace Mosaik.Quic.Peer;
 /// </summary>
 internal sealed class RelayedPeer(PeerOptions options)
 {
-    private const int PieceLength = 3000;
+    private const int ChunkLength = 3000;
 
     /// <summary>The number of chunks to send after the last path change, enough for iroh to update its keys.</summary>
-    private const int LastPieces = 400;
+    private const int FinalChunks = 400;
 
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(10);
 
@@ -58,11 +58,11 @@ internal sealed class RelayedPeer(PeerOptions options)
     {
         _clock.Start();
         var stream = await connection.AcceptStreamAsync(TransportStreamDirection.Bidirectional, stop);
-        var buffer = new byte[PieceLength];
+        var buffer = new byte[ChunkLength];
         while (await stream.ReadAsync(buffer, stop) is > 0 and var read)
         {
             await stream.WriteAsync(buffer.AsMemory(0, read), cancellationToken: stop);
-            Look(connection);
+            ReportPathChange(connection);
         }
         stream.CompleteWrites();
         await connection.WaitClosedAsync(stop);
@@ -73,33 +73,33 @@ internal sealed class RelayedPeer(PeerOptions options)
     {
         _clock.Start();
         var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional, stop);
-        var piece = new byte[PieceLength];
+        var chunk = new byte[ChunkLength];
         var longest = TimeSpan.Zero;
-        for (var (offset, left) = (0L, LastPieces); left > 0; offset += PieceLength)
+        for (var (offset, left) = (0L, FinalChunks); left > 0; offset += ChunkLength)
         {
             var sentAt = _clock.Elapsed;
-            Pattern.Fill(piece, stream.Id, offset);
-            await stream.WriteAsync(piece, cancellationToken: stop);
-            Array.Clear(piece);
-            for (var at = 0; at < PieceLength && await stream.ReadAsync(piece.AsMemory(at), stop) is > 0 and var read;)
+            Pattern.Fill(chunk, stream.Id, offset);
+            await stream.WriteAsync(chunk, cancellationToken: stop);
+            Array.Clear(chunk);
+            for (var at = 0; at < ChunkLength && await stream.ReadAsync(chunk.AsMemory(at), stop) is > 0 and var read;)
                 at += read;
-            if (!Pattern.Matches(piece, stream.Id, offset))
+            if (!Pattern.Matches(chunk, stream.Id, offset))
                 return ExitCode.Data;
             longest = _clock.Elapsed - sentAt > longest ? _clock.Elapsed - sentAt : longest;
-            Look(connection);
+            ReportPathChange(connection);
             if (_changes >= options.Bytes)
                 left--;
             else
                 await Task.Delay(Tick * 5, stop);
         }
         stream.CompleteWrites();
-        var rest = await stream.ReadAsync(piece, stop);
+        var rest = await stream.ReadAsync(chunk, stop);
         JsonLine.Event("done").With("relayed", _isRelayed).With("longest_ms", (long)longest.TotalMilliseconds).Print();
         await connection.CloseAsync(CloseCode.None, "");
         return rest == 0 ? ExitCode.Ok : ExitCode.Data;
     }
 
-    private void Look(ITransportConnection connection)
+    private void ReportPathChange(ITransportConnection connection)
     {
         var at = connection.RemoteAddress;
         if (at is TransportAddress.Relay == _isRelayed)

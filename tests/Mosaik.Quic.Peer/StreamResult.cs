@@ -12,7 +12,7 @@ internal sealed class StreamResult(long connection, long id) : IDisposable
     public long Sent { get; set; }
 
     /// <summary>Received bytes differ from the pattern.</summary>
-    public bool IsWrong { get; set; }
+    public bool IsCorrupted { get; set; }
 
     /// <summary>What went wrong; null if nothing did.</summary>
     public string? Problem { get; set; }
@@ -20,7 +20,7 @@ internal sealed class StreamResult(long connection, long id) : IDisposable
     /// <summary>The code of RESET_STREAM or STOP_SENDING, if there was one.</summary>
     public ulong? ErrorCode { get; set; }
 
-    public bool IsOk => Problem is null && !IsWrong;
+    public bool IsOk => Problem is null && !IsCorrupted;
 
     public void OnReceived(ReadOnlySpan<byte> data)
     {
@@ -31,7 +31,7 @@ internal sealed class StreamResult(long connection, long id) : IDisposable
     /// <summary>Prints the result as an event and returns whether the workload succeeded.</summary>
     public bool Print()
     {
-        if (IsWrong)
+        if (IsCorrupted)
             Problem = "received data differs from the pattern";
         var line = JsonLine.Event("stream", connection)
             .With("id", id).With("rx", Received).With("tx", Sent).With("ok", IsOk);

@@ -141,7 +141,7 @@ internal static class StreamWork
                 return;
             var data = buffer.AsSpan(0, read);
             if (check && !Pattern.Matches(data, stream.Id, result.Received))
-                result.IsWrong = true;
+                result.IsCorrupted = true;
             result.OnReceived(data);
         }
     }

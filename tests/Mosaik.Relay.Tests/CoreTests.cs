@@ -32,30 +32,30 @@ public sealed class CoreTests
         Assert.Contains((RelayFrameType.RelayToClientDatagram, 8), one.Received);
         Assert.Equal(one.Id, other.Source);
         Assert.Equal(other.Id, one.Source);
-        Assert.Equal((2, 1), (relay.Core.Counters.Frames, relay.Core.Counters.Unknown));
+        Assert.Equal((2, 1), (relay.Core.Counters.Frames, relay.Core.Counters.UnknownDestination));
     }
 
     [Fact]
-    public void Those_to_whom_a_node_has_spoken_hear_that_it_has_gone()
+    public void Recipients_of_a_node_are_notified_when_it_disconnects()
     {
         var relay = new VirtualRelay(20);
-        VirtualNode one = relay.Add(1), friend = relay.Add(2), stranger = relay.Add(3);
-        one.Send(friend, 7);
-        stranger.Send(one, 8); // sending to a node does not subscribe to its departure
+        VirtualNode one = relay.Add(1), recipient = relay.Add(2), sender = relay.Add(3);
+        one.Send(recipient, 7);
+        sender.Send(one, 8); // sending to a node does not subscribe to its departure
         relay.Run(TimeSpan.Zero);
         var twin = relay.Add(1);
         relay.Run(TimeSpan.Zero);
         twin.Core.Close(relay.Now);
         relay.Run(TimeSpan.FromSeconds(2));
-        Assert.DoesNotContain(friend.Received, static r => r.Type == RelayFrameType.EndpointGone); // another connection has the id
+        Assert.DoesNotContain(recipient.Received, static r => r.Type == RelayFrameType.EndpointGone); // another connection has the id
         one.Core.Close(relay.Now);
         relay.Run(TimeSpan.FromSeconds(2));
-        Assert.Single(friend.Received, static r => r.Type == RelayFrameType.EndpointGone);
-        Assert.DoesNotContain(stranger.Received, static r => r.Type == RelayFrameType.EndpointGone);
+        Assert.Single(recipient.Received, static r => r.Type == RelayFrameType.EndpointGone);
+        Assert.DoesNotContain(sender.Received, static r => r.Type == RelayFrameType.EndpointGone);
     }
 
     [Fact]
-    public void A_relay_that_falls_silent_is_left_and_tried_again()
+    public void A_node_reconnects_when_the_relay_stops_responding()
     {
         var relay = new VirtualRelay(4);
         var node = relay.Add(1);
@@ -71,7 +71,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void When_the_network_changes_a_dead_connection_is_found_out_at_once()
+    public void A_network_change_detects_a_dead_connection_quickly()
     {
         var relay = new VirtualRelay(16);
         VirtualNode alive = relay.Add(1), cut = relay.Add(2);
@@ -88,7 +88,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void When_the_network_changes_a_relay_that_was_out_of_reach_is_tried_at_once()
+    public void A_network_change_retries_an_unreachable_relay_immediately()
     {
         var relay = new VirtualRelay(17) { IsUp = false };
         var node = relay.Add(1);
@@ -100,7 +100,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void When_the_network_changes_a_refused_node_asks_at_once()
+    public void A_network_change_makes_a_refused_node_retry_immediately()
     {
         var relay = new VirtualRelay(18) { IsAllowed = static _ => false }; // like a proxy that blocks all traffic
         var node = relay.Add(1);
@@ -112,7 +112,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void A_node_that_falls_silent_is_forgotten()
+    public void An_unresponsive_node_is_removed()
     {
         var relay = new VirtualRelay(5);
         VirtualNode silent = relay.Add(1), other = relay.Add(2);
@@ -125,7 +125,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void A_relay_that_is_away_is_tried_less_and_less()
+    public void An_unreachable_relay_is_retried_with_backoff()
     {
         var relay = new VirtualRelay(6) { IsUp = false };
         var node = relay.Add(1);
@@ -144,7 +144,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void A_refused_node_asks_once_a_minute()
+    public void A_refused_node_retries_once_a_minute()
     {
         var relay = new VirtualRelay(7) { IsAllowed = static _ => false };
         var node = relay.Add(1);
@@ -158,13 +158,13 @@ public sealed class CoreTests
     }
 
     [Theory, InlineData(false), InlineData(true)]
-    public void The_newest_connection_of_an_id_gets_its_datagrams(bool knowsStatus)
+    public void The_newest_connection_of_an_id_gets_its_datagrams(bool supportsStatus)
     {
-        var told = knowsStatus ? RelayFrameType.Status : RelayFrameType.Health;
+        var expectedFrame = supportsStatus ? RelayFrameType.Status : RelayFrameType.Health;
         var relay = new VirtualRelay(8);
-        VirtualNode other = relay.Add(2), first = relay.Add(1, knowsStatus), second = relay.Add(1), third = relay.Add(1);
+        VirtualNode other = relay.Add(2), first = relay.Add(1, supportsStatus), second = relay.Add(1), third = relay.Add(1);
         Assert.Equal((4, 2), (relay.Core.Connections, relay.Core.Nodes));
-        Assert.Contains(first.Received, r => r.Type == told);
+        Assert.Contains(first.Received, r => r.Type == expectedFrame);
         AssertReceives(third);
         second.Core.Close(relay.Now); // neither the oldest nor the newest
         relay.Run(TimeSpan.FromSeconds(2));
@@ -188,7 +188,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void For_a_slow_reader_the_oldest_datagrams_wait()
+    public void The_queue_of_a_slow_reader_keeps_the_oldest_datagrams()
     {
         var relay = new VirtualRelay(9);
         VirtualNode fast = relay.Add(1), slow = relay.Add(2);
@@ -208,7 +208,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void A_node_that_takes_nothing_is_dropped()
+    public void A_node_that_stops_reading_is_disconnected()
     {
         var relay = new VirtualRelay(10);
         VirtualNode one = relay.Add(1), stuck = relay.Add(2);
@@ -242,7 +242,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void A_relay_that_restarts_gets_its_nodes_back_one_by_one()
+    public void Nodes_reconnect_with_jitter_after_a_relay_restart()
     {
         var relay = new VirtualRelay(12);
         for (byte i = 1; i <= 50; i++)
@@ -259,7 +259,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void What_waits_for_all_nodes_is_bounded()
+    public void Total_queued_bytes_are_bounded()
     {
         const int Max = 1 << 20;
         var relay = new VirtualRelay(13, Max);
@@ -281,7 +281,7 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void Nonsense_is_counted_and_then_ends_the_connection()
+    public void Malformed_frames_are_counted_and_eventually_close_the_connection()
     {
         var relay = new VirtualRelay(14);
         var node = relay.Add(1);
@@ -297,10 +297,10 @@ public sealed class CoreTests
     }
 
     [Fact]
-    public void A_fast_sender_is_held_up()
+    public void A_fast_sender_is_throttled()
     {
         var relay = new VirtualRelay(15, bytesPerSecond: 100_000);
-        var node = relay.Add(1, knowsStatus: true);
+        var node = relay.Add(1, supportsStatus: true);
         var pause = TimeSpan.Zero;
         for (var i = 0; i < 15; i++)
             pause = relay.Core.Receive(node.Client!, RelayMessage.OfDatagrams(node.Id, Ecn.NotEct, 0, new byte[10_000]), relay.Now); // connected

@@ -18,7 +18,7 @@ public sealed class FrameTests
     private static readonly byte[] Seed = [.. Enumerable.Repeat((byte)0x2a, 32)];
 
     [Fact]
-    public void Frames_are_written_as_by_others()
+    public void Written_frames_match_the_vectors()
     {
         var data = Seed[..8];
         AssertWritten("092a2a2a2a2a2a2a2a", RelayFrameWriter.Ping(data));
@@ -78,7 +78,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void A_challenge_is_signed_as_by_others()
+    public void The_challenge_signature_matches_the_vector()
     {
         var message = new byte[32];
         RelayAuthentication.DeriveMessage(Convert.FromHexString(Challenge), message);
@@ -93,7 +93,7 @@ public sealed class FrameTests
 
     /// <summary>Reproduces the recorded nodes' authentication responses and datagram frames byte for byte.</summary>
     [Fact]
-    public void Recorded_conversations_are_read_and_written_the_same()
+    public void Recorded_frames_round_trip()
     {
         var keys = Recording.Seeds.Select(static seed => Ed25519SigningKey.FromSeed(seed)).ToDictionary(static k => Convert.ToHexString(k.PublicKey.Span));
         var datagrams = 0;
@@ -127,7 +127,7 @@ public sealed class FrameTests
 
     /// <summary>This relay rewrites datagram frames exactly as the recorded relay did.</summary>
     [Fact]
-    public void Recorded_datagrams_are_passed_on_the_same()
+    public void Datagrams_are_forwarded_as_in_the_recording()
     {
         var connections = Recording.Connections.ToList();
         var clients = connections.ConvertAll(static c =>
@@ -149,7 +149,7 @@ public sealed class FrameTests
 
     /// <summary>A mutated frame is either rejected or parsed, and the parsed fields lie within the input.</summary>
     [Fact]
-    public void Changed_frames_do_no_harm()
+    public void Mutated_frames_are_handled_safely()
     {
         byte[][] frames = [.. Recording.Connections.SelectMany(static c => c).Select(static f => f.Frame), [3, 2, 65, 66], [12, 0, 0, 0, 1, 0, 0, 0, 2]];
         Gen.Select(Gen.Int[0, frames.Length - 1], Gen.Select(Gen.Int[0, 40], Gen.Byte).Array[1, 4], Gen.Int[0, 200]).ForAll(

@@ -28,7 +28,7 @@ public sealed class HttpTests
     }
 
     [Theory, InlineData("WebSocket"), InlineData("WEBSOCKET"), InlineData("h2c, websocket")]
-    public void The_upgrade_is_read_in_any_case(string upgrade) => Assert.NotNull(Answer(Upgrade("iroh-relay-v1", upgrade)).Protocol);
+    public void The_upgrade_header_is_case_insensitive(string upgrade) => Assert.NotNull(Answer(Upgrade("iroh-relay-v1", upgrade)).Protocol);
 
     [Theory]
     [InlineData("GET /relay HTTP/1.1\r\n\r\n", "426"), InlineData("GET /nothing HTTP/1.1\r\n\r\n", "404"), InlineData("POST /ping HTTP/1.1\r\n\r\n", "405")]
@@ -45,7 +45,7 @@ public sealed class HttpTests
     [Theory]
     [InlineData("Authorization: Bearer a b", "", true), InlineData("authorization: bearer a b", "", true), InlineData("X: y", "?x&token=a%20b", true)]
     [InlineData("X: y", "", false), InlineData("X: y", "?token=a", false), InlineData("Authorization: Basic a b", "", false)]
-    public void A_token_comes_in_a_header_or_in_the_address(string header, string query, bool isAllowed)
+    public void A_token_is_accepted_in_a_header_or_the_query_string(string header, string query, bool isAllowed)
     {
         var request = Upgrade("iroh-relay-v1", "websocket").Replace("/relay", "/relay" + query, StringComparison.Ordinal);
         var answer = new RelayHttpService("a b", null, static () => "").Handle(Read(request.Replace("\r\n\r\n", $"\r\n{header}\r\n\r\n", StringComparison.Ordinal)));
@@ -54,7 +54,7 @@ public sealed class HttpTests
     }
 
     [Theory, InlineData("abc.D-1_", "response abc.D-1_"), InlineData("<script>", null), InlineData("", null)]
-    public void A_challenge_shows_who_answers(string challenge, string? response)
+    public void Only_a_well_formed_challenge_header_is_echoed(string challenge, string? response)
     {
         var answer = Answer($"GET /generate_204 HTTP/1.1\r\nX-Iroh-Challenge: {challenge}\r\n\r\n");
         Assert.StartsWith("204", answer.Status, StringComparison.Ordinal);
@@ -67,7 +67,7 @@ public sealed class HttpTests
     public void Malformed_requests_are_refused(string request) => Assert.Null(RelayHttpRequest.Read(Encoding.ASCII.GetBytes(request)));
 
     [Fact]
-    public void Changed_requests_do_no_harm()
+    public void Mutated_requests_are_handled_safely()
     {
         var request = Encoding.ASCII.GetBytes(Upgrade("iroh-relay-v2, iroh-relay-v1", "websocket") + "\r\n\r\n");
         Gen.Select(Gen.Int[0, request.Length - 1], Gen.Byte).Array[1, 6].ForAll(
@@ -84,7 +84,7 @@ public sealed class HttpTests
     }
 
     [Fact]
-    public async Task A_connection_stays_while_it_is_used_now_and_then_as_proxies_do()
+    public async Task A_keep_alive_connection_stays_open_until_it_is_idle()
     {
         var clock = new FakeTimeProvider();
         await using var relay = await RelayServer.StartAsync(RelayServerTests.Options with { TimeProvider = clock });
@@ -96,30 +96,30 @@ public sealed class HttpTests
         {
             await stream.WriteAsync("GET /ping HT"u8.ToArray());
             await stream.WriteAsync("TP/1.1\r\n\r\n"u8.ToArray());
-            Assert.Equal("HTTP/1.1 200 OK", await reader.ReadLineAsync().WaitAsync(BusyMachine.Patience));
-            while (await reader.ReadLineAsync().WaitAsync(BusyMachine.Patience) is not "")
+            Assert.Equal("HTTP/1.1 200 OK", await reader.ReadLineAsync().WaitAsync(BusyMachine.Timeout));
+            while (await reader.ReadLineAsync().WaitAsync(BusyMachine.Timeout) is not "")
             {
             }
 
             clock.Advance(TimeSpan.FromMinutes(2));
         }
 
-        await EndsAsync(reader, clock, TimeSpan.FromMinutes(2));
+        await AdvanceUntilClosedAsync(reader, clock, TimeSpan.FromMinutes(2));
     }
 
     [Fact]
-    public async Task A_connection_that_asks_for_nothing_ends_soon()
+    public async Task A_connection_without_a_request_times_out()
     {
         var clock = new FakeTimeProvider();
         await using var relay = await RelayServer.StartAsync(RelayServerTests.Options with { TimeProvider = clock });
         using var client = new TcpClient();
         await client.ConnectAsync(relay.EndPoints[0]);
         using var reader = new StreamReader(client.GetStream(), Encoding.ASCII);
-        await EndsAsync(reader, clock, TimeSpan.FromSeconds(11));
+        await AdvanceUntilClosedAsync(reader, clock, TimeSpan.FromSeconds(11));
     }
 
     [Fact]
-    public async Task Heads_without_end_are_not_read_for_ever()
+    public async Task Oversized_request_headers_close_the_connection()
     {
         await using var relay = await RelayServer.StartAsync(RelayServerTests.Options);
         using var client = new TcpClient();
@@ -127,7 +127,7 @@ public sealed class HttpTests
         try
         {
             await client.GetStream().WriteAsync(new byte[RelayHttpRequest.MaxLength + 1]);
-            Assert.Equal(0, await client.GetStream().ReadAsync(new byte[1]).AsTask().WaitAsync(BusyMachine.Patience));
+            Assert.Equal(0, await client.GetStream().ReadAsync(new byte[1]).AsTask().WaitAsync(BusyMachine.Timeout));
         }
         catch (IOException)
         {
@@ -151,7 +151,7 @@ public sealed class HttpTests
     }
 
     /// <summary>Advances time repeatedly until the relay closes the connection, because the relay may not have started its timer yet.</summary>
-    private static async Task EndsAsync(StreamReader reader, FakeTimeProvider clock, TimeSpan step)
+    private static async Task AdvanceUntilClosedAsync(StreamReader reader, FakeTimeProvider clock, TimeSpan step)
     {
         var end = reader.ReadLineAsync();
         while (!end.IsCompleted)
@@ -178,8 +178,8 @@ public sealed class HttpTests
 
         using (curl)
         {
-            var output = await curl!.StandardOutput.ReadToEndAsync().WaitAsync(BusyMachine.Patience); // started, or skipped
-            await curl.WaitForExitAsync().WaitAsync(BusyMachine.Patience);
+            var output = await curl!.StandardOutput.ReadToEndAsync().WaitAsync(BusyMachine.Timeout); // started, or skipped
+            await curl.WaitForExitAsync().WaitAsync(BusyMachine.Timeout);
             Assert.Equal(0, curl.ExitCode);
             return output;
         }

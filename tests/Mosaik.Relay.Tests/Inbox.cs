@@ -14,7 +14,7 @@ internal sealed class Inbox : IRelayReceiver
     public ConcurrentQueue<RelayClientState> States { get; } = new();
 
     /// <summary>Waits for the next batch of datagrams.</summary>
-    public async Task<Datagrams> NextAsync() => await _received.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience);
+    public async Task<Datagrams> NextAsync() => await _received.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);
 
     /// <summary>Waits until the client, which must report to this inbox, reaches a matching state.</summary>
     public async Task<T> UntilAsync<T>(RelayClient client, Func<T, bool>? wanted = null)
@@ -24,7 +24,7 @@ internal sealed class Inbox : IRelayReceiver
         _waits.Enqueue((s => s is T state && wanted?.Invoke(state) != false, reached));
         if (client.State is T now && wanted?.Invoke(now) != false)
             return now;
-        return (T)await reached.WaitAsync().AsTask().WaitAsync(BusyMachine.Patience);
+        return (T)await reached.WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout);
     }
 
     public void Received(RelayClient from, ReadOnlySpan<byte> source, Ecn ecn, int segmentSize, ReadOnlySpan<byte> datagrams) =>

@@ -10,7 +10,7 @@ namespace Mosaik.Relay.Tests;
 public sealed class LimitTests
 {
     [Fact]
-    public async Task An_attempt_to_connect_ends()
+    public async Task A_connection_attempt_times_out()
     {
         var clock = new FakeTimeProvider();
         var asked = new Completion();
@@ -60,12 +60,12 @@ public sealed class LimitTests
         await SendAsync([]);
         await SendAsync(new byte[200_000]);
         await SendAsync(RelayFrameWriter.Ping("12345678"u8));
-        var pong = await socket.ReceiveAsync(buffer, CancellationToken.None).WaitAsync(BusyMachine.Patience);
+        var pong = await socket.ReceiveAsync(buffer, CancellationToken.None).WaitAsync(BusyMachine.Timeout);
         Assert.Equal(RelayFrameWriter.Pong("12345678"u8), buffer[..pong.Count]);
         try
         {
             await SendAsync(new byte[2 << 20]);
-            Assert.Equal(WebSocketMessageType.Close, (await socket.ReceiveAsync(buffer, CancellationToken.None).WaitAsync(BusyMachine.Patience)).MessageType);
+            Assert.Equal(WebSocketMessageType.Close, (await socket.ReceiveAsync(buffer, CancellationToken.None).WaitAsync(BusyMachine.Timeout)).MessageType);
         }
         catch (WebSocketException)
         {
@@ -79,7 +79,7 @@ public sealed class LimitTests
     {
         try
         {
-            return await client.GetStream().ReadAsync(new byte[1]).AsTask().WaitAsync(BusyMachine.Patience);
+            return await client.GetStream().ReadAsync(new byte[1]).AsTask().WaitAsync(BusyMachine.Timeout);
         }
         catch (IOException)
         {

@@ -67,7 +67,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task A_relay_that_is_started_again_is_found_again()
+    public async Task Nodes_reconnect_to_a_restarted_relay()
     {
         var relay = await RelayServer.StartAsync(Options);
         var url = UrlOf(relay);
@@ -83,7 +83,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task What_waits_is_sent_before_a_node_leaves()
+    public async Task Queued_datagrams_are_sent_before_a_node_disconnects()
     {
         await using var relay = await RelayServer.StartAsync(Options);
         await using var other = await new Node(2, UrlOf(relay)).ConnectedAsync();
@@ -157,7 +157,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task A_certificate_behind_a_link_is_renewed_too()
+    public async Task A_symlinked_certificate_is_reloaded()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "needs the right to make links");
         using TemporaryFolder links = new(), first = new(), second = new(); // mimics how Kubernetes mounts secrets
@@ -179,7 +179,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task What_passes_is_counted()
+    public async Task Relayed_and_dropped_traffic_appears_in_metrics()
     {
         await using var relay = await RelayServer.StartAsync(Options);
         await using var node = await new Node(1, UrlOf(relay)).ConnectedAsync();
@@ -207,7 +207,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task A_probe_measures_the_way_and_finds_the_address_service()
+    public async Task A_probe_measures_latency_and_finds_the_address_service()
     {
         await using var relay = await RelayServer.StartAsync(Options with { AddressPort = 0 });
         var ping = await RelayProbe.PingAsync(UrlOf(relay));
@@ -220,13 +220,13 @@ public sealed class RelayServerTests
         var service = new IPEndPoint(IPAddress.Loopback, ping.AddressPort!.Value); // asserted above
         await socket.SendToAsync("no request"u8.ToArray(), service);
         await socket.SendToAsync(request, service);
-        var length = await socket.ReceiveAsync(response).WaitAsync(BusyMachine.Patience);
+        var length = await socket.ReceiveAsync(response).WaitAsync(BusyMachine.Timeout);
         Assert.True(StunBinding.TryReadResponse(response.AsSpan(0, length), transaction, out var seen));
         Assert.Equal(socket.LocalEndPoint, seen);
     }
 
     [Fact]
-    public async Task An_address_is_told_from_the_address_that_was_asked()
+    public async Task A_stun_response_comes_from_the_address_that_was_contacted()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "elsewhere the machine has one address on loopback");
         await using var relay = await RelayServer.StartAsync(Options with { Listen = [new(IPAddress.Any, 0)], AddressPort = 0 });
@@ -235,23 +235,23 @@ public sealed class RelayServerTests
         byte[] transaction = RandomNumberGenerator.GetBytes(12), request = new byte[StunBinding.RequestLength], response = new byte[100];
         StunBinding.WriteRequest(request, transaction);
         await socket.SendAsync(request);
-        var length = await socket.ReceiveAsync(response).WaitAsync(BusyMachine.Patience);
+        var length = await socket.ReceiveAsync(response).WaitAsync(BusyMachine.Timeout);
         Assert.True(StunBinding.TryReadResponse(response.AsSpan(0, length), transaction, out _));
     }
 
     [Fact]
-    public async Task Without_a_certificate_those_who_ask_by_QUIC_are_refused_at_once()
+    public async Task Quic_address_discovery_is_refused_without_a_certificate()
     {
         var port = FreeUdpPort();
         await using var relay = await RelayServer.StartAsync(Options with { QuicAddressPort = port, TimeProvider = TimeProvider.System });
         await using var node = QuicEndpoint.Bind(new QuicOptions { IdentitySeed = new byte[32], BindEndPoints = [new(IPAddress.Loopback, 0)] });
         var refusal = await Assert.ThrowsAsync<QuicException>(
-            async () => await node.ConnectAsync(new IPEndPoint(IPAddress.Loopback, port), Node.IdOf(1), ["/iroh-qad/0"]).AsTask().WaitAsync(BusyMachine.Patience));
+            async () => await node.ConnectAsync(new IPEndPoint(IPAddress.Loopback, port), Node.IdOf(1), ["/iroh-qad/0"]).AsTask().WaitAsync(BusyMachine.Timeout));
         Assert.Equal((true, NoCommonProtocol), (refusal.CloseInfo!.IsRemote, refusal.CloseInfo.Code)); // a refusal, not a timeout
     }
 
     [Fact]
-    public async Task With_a_certificate_they_are_told_their_address_and_believe_it_only_of_that_host()
+    public async Task Quic_address_discovery_requires_a_valid_certificate_for_the_host()
     {
         using var folder = new TemporaryFolder();
         var (certificate, key) = folder.WriteCertificate("relay.example");
@@ -268,7 +268,7 @@ public sealed class RelayServerTests
         Assert.Equal((null, "its certificate is not trusted: NotTimeValid"), await AskAsync("relay.example", later, [authority]));
 
         Task<(IPEndPoint?, string?)> AskAsync(string host, TimeProvider clock, X509Certificate2Collection authorities) =>
-            QuicAddressClient.QueryAsync(node, at, host, clock, authorities, CancellationToken.None).AsTask().WaitAsync(BusyMachine.Patience);
+            QuicAddressClient.QueryAsync(node, at, host, clock, authorities, CancellationToken.None).AsTask().WaitAsync(BusyMachine.Timeout);
     }
 
     private static int FreeUdpPort()
@@ -279,7 +279,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task The_address_for_nodes_has_the_name_in_the_certificate_whatever_the_file_looks_like()
+    public async Task The_url_uses_the_certificate_name_even_from_a_utf16_file()
     {
         using var folder = new TemporaryFolder();
         var (certificate, key) = folder.WriteCertificate("relay.example");
@@ -290,7 +290,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task A_certificate_that_ends_soon_is_told_once_a_day()
+    public async Task A_certificate_that_expires_soon_logs_a_warning()
     {
         using var folder = new TemporaryFolder();
         var (certificate, key) = folder.WriteCertificate("localhost");
@@ -303,7 +303,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task A_relay_that_is_not_there_is_no_error()
+    public async Task An_unreachable_relay_is_reported_without_throwing()
     {
         using var keptPort = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         keptPort.Bind(new IPEndPoint(IPAddress.Loopback, 0)); // reserves the port without listening
@@ -337,7 +337,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task IPv4_and_IPv6_can_be_named_one_by_one()
+    public async Task IPv4_and_IPv6_can_be_bound_separately()
     {
         Assert.SkipWhen(!Socket.OSSupportsIPv6, "needs IPv6");
         int port;

@@ -46,18 +46,18 @@ public sealed class StunBindingTests
     [Theory]
     [InlineData("000100082112a442b7e7a701bc34d686fa87dfae0003000400000006", "0111002421")]
     [InlineData("000100102112a442b7e7a701bc34d686fa87dfae00060002616200008022000178000000", "0101000c21")]
-    public void What_wants_to_be_understood_and_is_not_is_an_error(string request, string begins)
+    public void Unknown_comprehension_required_attributes_cause_error_420(string request, string expectedPrefix)
     {
         var response = new byte[StunBinding.MaxResponseLength];
         var length = StunBinding.Answer(response, Convert.FromHexString(request), IPEndPoint.Parse("1.2.3.4:5"));
-        Assert.StartsWith(begins, Convert.ToHexStringLower(response), StringComparison.Ordinal);
+        Assert.StartsWith(expectedPrefix, Convert.ToHexStringLower(response), StringComparison.Ordinal);
         Assert.True(StunBinding.IsMessage(response.AsSpan(0, length)));
-        if (begins[1] == '1' && begins[2] == '1')
+        if (expectedPrefix[1] == '1' && expectedPrefix[2] == '1')
             Assert.Contains("0009001800000414", Convert.ToHexStringLower(response), StringComparison.Ordinal); // 420
     }
 
     [Fact]
-    public void Packets_of_QUIC_are_no_messages()
+    public void Quic_packets_are_not_mistaken_for_stun()
     {
         var message = new byte[StunBinding.RequestLength];
         StunBinding.WriteRequest(message, Transaction);
@@ -70,7 +70,7 @@ public sealed class StunBindingTests
     }
 
     [Fact]
-    public void Changed_messages_do_no_harm()
+    public void Mutated_messages_are_handled_safely()
     {
         var response = new byte[StunBinding.MaxResponseLength];
         StunBinding.WriteResponse(response, Transaction, IPEndPoint.Parse("[fd00::1]:443"));

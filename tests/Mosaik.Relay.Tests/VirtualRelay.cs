@@ -22,9 +22,9 @@ internal sealed class VirtualRelay(ulong seed, long maxWaitingBytes = 1 << 30, i
     public List<VirtualNode> Nodes { get; } = [];
 
     /// <summary>Adds a node and runs its first connection attempt.</summary>
-    public VirtualNode Add(byte key, bool knowsStatus = false)
+    public VirtualNode Add(byte key, bool supportsStatus = false)
     {
-        var node = new VirtualNode(this, key, knowsStatus, new RelayClientCore(_random, Now));
+        var node = new VirtualNode(this, key, supportsStatus, new RelayClientCore(_random, Now));
         Nodes.Add(node);
         Run(TimeSpan.Zero);
         return node;
@@ -36,7 +36,7 @@ internal sealed class VirtualRelay(ulong seed, long maxWaitingBytes = 1 << 30, i
         var end = Now + time;
         while (true)
         {
-            while (Nodes.Aggregate(false, static (moved, node) => node.Move() || moved))
+            while (Nodes.Aggregate(false, static (moved, node) => node.Step() || moved))
             {
             }
 
@@ -75,12 +75,12 @@ internal sealed class VirtualNode : IRelayConnection
 {
     private readonly VirtualRelay _relay;
     private readonly Ed25519SigningKey _key;
-    private readonly bool _knowsStatus;
+    private readonly bool _supportsStatus;
     private RelayServerCore? _server;
 
-    public VirtualNode(VirtualRelay relay, byte key, bool knowsStatus, RelayClientCore core)
+    public VirtualNode(VirtualRelay relay, byte key, bool supportsStatus, RelayClientCore core)
     {
-        (_relay, _knowsStatus, Core) = (relay, knowsStatus, core);
+        (_relay, _supportsStatus, Core) = (relay, supportsStatus, core);
         _key = Ed25519SigningKey.FromSeed([.. Enumerable.Repeat(key, 32)]);
     }
 
@@ -114,7 +114,7 @@ internal sealed class VirtualNode : IRelayConnection
 
     /// <summary>Connects if an attempt is due, or transfers at most one message in each direction.</summary>
     /// <returns>Whether any work was done.</returns>
-    public bool Move()
+    public bool Step()
     {
         if (Client is not null && !Core.IsOpen)
             Disconnect();
@@ -124,7 +124,7 @@ internal sealed class VirtualNode : IRelayConnection
             return true;
         }
 
-        return Client is { } client && (MoveOut(client) | MoveIn(client));
+        return Client is { } client && (SendNext(client) | ReceiveNext(client));
     }
 
     void IRelayConnection.Wake()
@@ -158,7 +158,7 @@ internal sealed class VirtualNode : IRelayConnection
 
         Assert.Equal(RelayId.Of(Id), id);
         _server = _relay.Core;
-        Client = _server.Add(id, _knowsStatus, this, _relay.Now);
+        Client = _server.Add(id, _supportsStatus, this, _relay.Now);
         Assert.True(RelayServerCore.TryTake(Client, _relay.Now, out var first));
         RelayServerCore.OnWritten(Client);
         node.Receive(first.Span);
@@ -167,7 +167,7 @@ internal sealed class VirtualNode : IRelayConnection
         Core.Open(_relay.Now);
     }
 
-    private bool MoveOut(RelayServerClient client)
+    private bool SendNext(RelayServerClient client)
     {
         if (!Core.TryTake(_relay.Now, out var message))
             return false;
@@ -179,7 +179,7 @@ internal sealed class VirtualNode : IRelayConnection
         return true;
     }
 
-    private bool MoveIn(RelayServerClient client)
+    private bool ReceiveNext(RelayServerClient client)
     {
         if (!Reads || !RelayServerCore.TryTake(client, _relay.Now, out var message))
         {

@@ -8,7 +8,7 @@ internal sealed class Warnings : ILoggerFactory, ILogger
 {
     private readonly Channel<string> _lines = Channel.CreateUnbounded<string>();
 
-    public Task<string> NextAsync() => _lines.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience);
+    public Task<string> NextAsync() => _lines.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);
 
     public ILogger CreateLogger(string categoryName) => this;
 

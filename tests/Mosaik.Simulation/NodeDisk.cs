@@ -30,7 +30,7 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
     public FakeDisk Disk => _disk ??= new FakeDisk(_random);
 
     /// <summary>Whether an error comes from a process that kept running briefly after its simulated crash.</summary>
-    public static bool IsOfCrash(Exception? error) => error is StorageException { InnerException: KilledException } or KilledException;
+    public static bool IsCausedByCrash(Exception? error) => error is StorageException { InnerException: KilledException } or KilledException;
 
     /// <summary>Returns the disk setup for a starting process.</summary>
     /// <param name="isEmpty">Whether it gets a new disk.</param>
@@ -43,7 +43,7 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
         if (_isDying && _random.NextBelow(3) > 0)
         {
             world.Faults.Count(FaultKind.PowerCut);
-            _disk.Cut();
+            _disk.LosePower();
         }
 
         _isDying = false;

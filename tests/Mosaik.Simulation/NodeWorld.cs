@@ -15,8 +15,8 @@ namespace Mosaik.Simulation;
 internal abstract class NodeWorld : IDisposable
 {
     private const int RecentEvents = 40;
-    private static readonly TimeSpan Longest = TimeSpan.FromHours(1);
-    private static readonly TimeSpan MeetInterval = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan MaxRunTime = TimeSpan.FromHours(1);
+    private static readonly TimeSpan IntroductionInterval = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan SyncLimit = TimeSpan.FromSeconds(5);
 
     private readonly RunOptions _options;
@@ -80,7 +80,7 @@ internal abstract class NodeWorld : IDisposable
         try
         {
             Scheduler.RunUntil(
-                () => isOver || Violation is not null || Scheduler.Steps >= _options.Until, Longest,
+                () => isOver || Violation is not null || Scheduler.Steps >= _options.Until, MaxRunTime,
                 "the end of the run");
         }
         catch (SimulationException e)
@@ -208,17 +208,17 @@ internal abstract class NodeWorld : IDisposable
     protected virtual string NameOf(int node) => $"n{node}";
 
     /// <summary>Periodically introduces each node to the next one. They discover the rest through gossip and group membership.</summary>
-    protected async Task KeepInTouchAsync(int nodes, Func<int, Network?> network)
+    protected async Task IntroducePeriodicallyAsync(int nodes, Func<int, Network?> network)
     {
         while (!IsStopping)
         {
-            await MeetAsync(nodes, network);
-            await DelayAsync(MeetInterval);
+            await IntroduceAllAsync(nodes, network);
+            await DelayAsync(IntroductionInterval);
         }
     }
 
     /// <summary>Introduces each node to the next one, once.</summary>
-    protected Task MeetAsync(int nodes, Func<int, Network?> network) =>
+    protected Task IntroduceAllAsync(int nodes, Func<int, Network?> network) =>
         Task.WhenAll(Enumerable.Range(0, nodes).Select(i => SyncAsync(network(i), network((i + 1) % nodes))));
 
     /// <summary>Checks that no connections or timers remain after all nodes have stopped (RE-1).</summary>

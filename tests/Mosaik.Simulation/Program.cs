@@ -45,7 +45,7 @@ internal static class Cli
                     Replay(world, ParseSeed(seed), rest),
                 ["traces", var name, var from, var count] when Worlds.Find(name) is { } world =>
                     Runner.PrintTraces(world, ParseSeed(from), ParseCount(count)),
-                ["mutants", "plant", var tree, var list, var catalogues] => Planter.Plant(tree, list, catalogues),
+                ["mutants", "plant", var tree, var list, var catalogues] => MutantInjector.Inject(tree, list, catalogues),
                 ["mutants", "run", var list, var known, .. var rest] => RunMutants(list, known, rest),
                 ["determinism", var name, .. var rest] when Worlds.Find(name) is { } world => Determinism(world, rest),
                 [var name, .. var rest] when Worlds.Find(name) is { } world => RunSeeds(world, rest),

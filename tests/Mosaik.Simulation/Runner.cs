@@ -37,7 +37,7 @@ internal static class Runner
     public static int Run(IWorld world, ulong from, int count, int threads, bool showsEach)
     {
         var tally = new WorldTally(world, from, count);
-        Workers.Run(threads, Seeds(tally, showsEach ? static (result, took) => Console.WriteLine(Figures(result, took)) : null));
+        Workers.Run(threads, Seeds(tally, showsEach ? static (result, took) => Console.WriteLine(FormatStatistics(result, took)) : null));
         Console.WriteLine(tally);
         return tally.Violations == 0 ? 0 : ViolationExitCode;
     }
@@ -46,11 +46,11 @@ internal static class Runner
         Enumerable.Range(0, world.Count).Select(i => (Action)(() =>
         {
             world.Run(i, seen);
-            ForgetLargeWorld();
+            CollectLargeWorld();
         }));
 
     /// <summary>Forces a collection. Otherwise the garbage of a thousand nodes would still occupy memory while the next run grows.</summary>
-    private static void ForgetLargeWorld()
+    private static void CollectLargeWorld()
     {
         if (GC.GetTotalMemory(forceFullCollection: false) > LargeWorldBytes)
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive);
@@ -111,7 +111,7 @@ internal static class Runner
             """);
     }
 
-    private static string Figures(RunResult result, TimeSpan took)
+    private static string FormatStatistics(RunResult result, TimeSpan took)
     {
         using var self = Process.GetCurrentProcess();
         return string.Create(CultureInfo.InvariantCulture,

@@ -6,7 +6,7 @@ public sealed class CallerContextTests
     private static readonly AsyncLocal<string?> Request = new();
 
     [Fact]
-    public async Task Tasks_start_without_it()
+    public async Task Tasks_start_without_the_callers_context()
     {
         Request.Value = "the first one";
         Assert.Null(await TaskScheduler.Default.Start(() => Task.FromResult(Request.Value)));
@@ -22,7 +22,7 @@ public sealed class CallerContextTests
     }
 
     [Fact]
-    public async Task Timers_run_without_it()
+    public async Task Timers_run_without_the_callers_context()
     {
         Request.Value = "the first one";
         var seen = new Completion<string?>();
@@ -32,7 +32,7 @@ public sealed class CallerContextTests
     }
 
     [Fact]
-    public async Task An_awaiter_continues_in_its_own()
+    public async Task An_awaiter_resumes_in_its_own_context()
     {
         Request.Value = "the first one";
         var signal = new Signal(new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler);
@@ -47,7 +47,7 @@ public sealed class CallerContextTests
     }
 
     [Fact]
-    public void Leaving_it_twice_changes_nothing()
+    public void Context_suppression_can_be_nested()
     {
         using (CallerContext.Leave())
         {

@@ -3,7 +3,7 @@ namespace Mosaik.Waiting.Tests;
 public sealed class CompletionTests
 {
     [Fact]
-    public async Task Every_wait_gets_the_value_before_and_after()
+    public async Task Waits_before_and_after_completion_get_the_value()
     {
         var completion = new Completion<int>();
         var waits = Enumerable.Range(0, 5).Select(_ => completion.WaitAsync()).ToArray();

@@ -13,7 +13,7 @@ public sealed class ContinuationChainTests
         var reading = ReadAsync();
         var looping = LoopAsync();
         Assert.True(input.TryPost(7));
-        Assert.Equal((7, true, true), await reading.WaitAsync(BusyMachine.Patience));
+        Assert.Equal((7, true, true), await reading.WaitAsync(BusyMachine.Timeout));
         input.Complete();
         await looping;
 
@@ -41,7 +41,7 @@ public sealed class ContinuationChainTests
         Mailbox<int>[] boxes = [.. Enumerable.Range(0, 20).Select(static _ => new Mailbox<int>(1))];
         var stages = Task.WhenAll(boxes.Zip(boxes[1..], ForwardAsync));
         Assert.True(boxes[0].TryPost(7));
-        Assert.Single((await stages.WaitAsync(BusyMachine.Patience))[..4].Distinct());
+        Assert.Single((await stages.WaitAsync(BusyMachine.Timeout))[..4].Distinct());
         Assert.Equal(7, await boxes[^1].ReadAsync());
 
         static async Task<int> ForwardAsync(Mailbox<int> from, Mailbox<int> to)
@@ -65,7 +65,7 @@ public sealed class ContinuationChainTests
         {
             Assert.True(output.TryPostLast(await input.ReadAsync().ConfigureAwait(false)));
             ContinuationChain.QueueNext();
-            Assert.True(SpinWait.SpinUntil(() => reading.IsCompleted, BusyMachine.Patience));
+            Assert.True(SpinWait.SpinUntil(() => reading.IsCompleted, BusyMachine.Timeout));
         }
     }
 
@@ -78,8 +78,8 @@ public sealed class ContinuationChainTests
         var second = outputs[1].WaitToReadAsync().AsTask();
         var looping = LoopAsync();
         Assert.True(input.TryPost(7));
-        Assert.Equal(7, await first.WaitAsync(BusyMachine.Patience));
-        Assert.True(await second.WaitAsync(BusyMachine.Patience));
+        Assert.Equal(7, await first.WaitAsync(BusyMachine.Timeout));
+        Assert.True(await second.WaitAsync(BusyMachine.Timeout));
         await looping;
 
         async Task LoopAsync()
@@ -96,7 +96,7 @@ public sealed class ContinuationChainTests
         var output = new Mailbox<int>(1);
         var reading = output.ReadAsync().AsTask();
         Assert.True(output.TryPostLast(3));
-        Assert.Equal(3, await reading.WaitAsync(BusyMachine.Patience));
+        Assert.Equal(3, await reading.WaitAsync(BusyMachine.Timeout));
         Assert.True(output.TryPostLast(4)); // no reader is waiting, so the item is queued
         Assert.False(output.TryPostLast(5));
         Assert.Equal(4, await output.ReadAsync());

@@ -23,5 +23,5 @@ public sealed class InvariantTests
 #endif
 
     [Fact]
-    public void One_that_holds_says_nothing() => Invariant.Holds(2 + 2 == 4);
+    public void A_satisfied_invariant_does_not_throw() => Invariant.Holds(2 + 2 == 4);
 }

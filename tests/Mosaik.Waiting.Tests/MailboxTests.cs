@@ -24,7 +24,7 @@ public sealed class MailboxTests
     }
 
     [Fact]
-    public async Task Nobody_overtakes_a_waiting_writer()
+    public async Task Blocked_writers_are_served_in_order()
     {
         var mailbox = new Mailbox<int>(1);
         Assert.True(mailbox.TryPost(1));
@@ -43,7 +43,7 @@ public sealed class MailboxTests
     }
 
     [Fact]
-    public async Task A_cancelled_writer_leaves_the_line_and_its_item_with_it()
+    public async Task A_cancelled_write_does_not_enqueue_its_item()
     {
         var mailbox = new Mailbox<int>(1);
         using var cancel = new CancellationTokenSource();
@@ -94,7 +94,7 @@ public sealed class MailboxTests
     }
 
     [Fact]
-    public async Task Completing_drains_and_then_says_no()
+    public async Task A_completed_mailbox_rejects_posts_and_can_be_drained()
     {
         var mailbox = new Mailbox<int>(1);
         Assert.True(mailbox.TryPost(1));

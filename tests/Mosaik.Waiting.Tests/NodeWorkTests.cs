@@ -6,7 +6,7 @@ namespace Mosaik.Waiting.Tests;
 /// <summary>The parts that keep a node running without the thread pool. <c>StarvationTests</c> covers them together.</summary>
 public sealed class NodeWorkTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan TestTimeout = TimeSpan.FromMinutes(5);
 
     [Fact]
     public async Task Loops_are_node_work_and_their_callers_and_application_loops_are_not()
@@ -16,7 +16,7 @@ public sealed class NodeWorkTests
         {
             await new Signal().WaitAsync(TimeSpan.FromMilliseconds(1));
             inLoop = NodeWork.IsCurrent;
-            await TaskScheduler.Default.StartForApplication(() => Task.FromResult(inApplicationLoop = NodeWork.IsCurrent));
+            await TaskScheduler.Default.StartApplicationCode(() => Task.FromResult(inApplicationLoop = NodeWork.IsCurrent));
         });
         Assert.True(NodeWork.Block(static () => ValueTask.FromResult(NodeWork.IsCurrent)));
         Assert.Equal((true, false, false), (inLoop, inApplicationLoop, NodeWork.IsCurrent));
@@ -64,7 +64,7 @@ public sealed class NodeWorkTests
     }
 
     [Fact]
-    public async Task Timers_fire_in_the_order_of_their_latest_times_and_cancelled_ones_never()
+    public async Task Rescheduled_timers_fire_in_due_order_and_cancelled_timers_never_fire()
     {
         var random = new Random(1);
         var (fired, done) = (new ConcurrentQueue<int>(), new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
@@ -73,7 +73,7 @@ public sealed class NodeWorkTests
         // The timer thread waits in this entry, so that no other fires while they are being changed.
         var (isHeld, release) = (new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), new TaskCompletionSource());
         TimerThread.Schedule(new(() => { isHeld.SetResult(); release.Task.Wait(); }), TimeSpan.Zero);
-        await isHeld.Task.WaitAsync(Patience);
+        await isHeld.Task.WaitAsync(TestTimeout);
         foreach (var entry in entries.Concat(entries))
             TimerThread.Schedule(entry, TimeSpan.FromMilliseconds(random.Next(100)));
         foreach (var entry in entries.Where(static (_, i) => i % 3 == 0))
@@ -81,7 +81,7 @@ public sealed class NodeWorkTests
         TimerThread.Schedule(new(done.SetResult), TimeSpan.FromMilliseconds(101));
         release.SetResult();
 
-        await done.Task.WaitAsync(Patience);
+        await done.Task.WaitAsync(TestTimeout);
         Assert.Equal(Enumerable.Range(0, 1000).Where(static i => i % 3 != 0), fired.Order());
         Assert.Equal(fired.Select(i => entries[i].Due).Order(), fired.Select(i => entries[i].Due));
     }
@@ -92,7 +92,7 @@ public sealed class NodeWorkTests
         var (clock, ticks, third) = (Stopwatch.StartNew(), 0, new TaskCompletionSource<TimeSpan>());
         var period = TimeSpan.FromMilliseconds(20);
         var timer = TimeProvider.System.StartTimer(state => _ = Interlocked.Increment(ref ticks) == 3 && third.TrySetResult(clock.Elapsed), null, period, period);
-        Assert.True(await third.Task.WaitAsync(Patience) >= 3 * period);
+        Assert.True(await third.Task.WaitAsync(TestTimeout) >= 3 * period);
         await timer.DisposeAsync();
         Assert.False(timer.Change(period, period));
     }
@@ -101,7 +101,7 @@ public sealed class NodeWorkTests
     public async Task A_blocked_standby_thread_is_replaced()
     {
         var (second, first) = (new TaskCompletionSource(), new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously));
-        Enqueue(() => first.SetResult(second.Task.Wait(Patience)));
+        Enqueue(() => first.SetResult(second.Task.Wait(TestTimeout)));
         Enqueue(second.SetResult);
         Assert.True(await first.Task);
 

@@ -21,7 +21,7 @@ internal sealed class OneThreadScheduler : TaskScheduler
         }
     }
 
-    public void AssertHere() => Assert.Equal(_threadId, Environment.CurrentManagedThreadId);
+    public void AssertOnSchedulerThread() => Assert.Equal(_threadId, Environment.CurrentManagedThreadId);
 
     protected override void QueueTask(Task task)
     {

@@ -30,7 +30,7 @@ public sealed class SchedulerTests
             {
             }
 
-            scheduler.AssertHere();
+            scheduler.AssertOnSchedulerThread();
             steps++;
         }
 
@@ -42,7 +42,7 @@ public sealed class SchedulerTests
             }
             finally
             {
-                scheduler.AssertHere();
+                scheduler.AssertOnSchedulerThread();
             }
         }
 
@@ -92,7 +92,7 @@ public sealed class SchedulerTests
     }
 
     [Fact]
-    public void A_writer_in_line_continues_on_the_scheduler()
+    public void A_blocked_writer_continues_on_the_scheduler()
     {
         var scheduler = new OneThreadScheduler();
         var mailbox = new Mailbox<int>(1, scheduler);
@@ -101,7 +101,7 @@ public sealed class SchedulerTests
         var tasks = Enumerable.Range(1, 3).Select(i => scheduler.Start(async () =>
         {
             Assert.True(await mailbox.PostAsync(i).ConfigureAwait(false));
-            scheduler.AssertHere();
+            scheduler.AssertOnSchedulerThread();
             done.Add(i);
         })).ToArray();
         scheduler.RunAll();

@@ -114,13 +114,13 @@ public sealed class StressTests
                 Volatile.Write(ref produced, i);
                 signal.Set();
                 if (i % 7 == 0)
-                    Assert.True(await answer.WaitAsync(BusyMachine.Patience));
+                    Assert.True(await answer.WaitAsync(BusyMachine.Timeout));
             }
         });
         var seen = 0;
         while (seen < Rounds)
         {
-            Assert.True(await signal.WaitAsync(BusyMachine.Patience), "a set was lost");
+            Assert.True(await signal.WaitAsync(BusyMachine.Timeout), "a set was lost");
             seen = Volatile.Read(ref produced);
             answer.Set();
         }
@@ -191,7 +191,7 @@ public sealed class StressTests
             var scheduler = new OneThreadScheduler();
             var mailbox = new Mailbox<int>(capacity, scheduler);
             var queue = new Queue<int>();
-            var line = new List<(int Item, ValueTask<bool> Wait, CancellationTokenSource Cancel)>();
+            var blockedWriters = new List<(int Item, ValueTask<bool> Wait, CancellationTokenSource Cancel)>();
             (ValueTask<int> Wait, CancellationTokenSource Cancel)? reader = null;
             var closed = false;
             for (var n = 0; n < operations.Length; n++)
@@ -209,7 +209,7 @@ public sealed class StressTests
                         }
                         else
                         {
-                            Assert.Equal(!closed && queue.Count < capacity && line.Count == 0, posted);
+                            Assert.Equal(!closed && queue.Count < capacity && blockedWriters.Count == 0, posted);
                             if (posted)
                                 queue.Enqueue(n);
                         }
@@ -222,7 +222,7 @@ public sealed class StressTests
                         {
                             Assert.False(write.Result);
                         }
-                        else if (queue.Count < capacity && line.Count == 0)
+                        else if (queue.Count < capacity && blockedWriters.Count == 0)
                         {
                             Assert.True(write.Result);
                             queue.Enqueue(n);
@@ -230,7 +230,7 @@ public sealed class StressTests
                         else
                         {
                             Assert.False(write.IsCompleted);
-                            line.Add((n, write, cancel));
+                            blockedWriters.Add((n, write, cancel));
                         }
 
                         break;
@@ -238,17 +238,17 @@ public sealed class StressTests
                         var read = mailbox.TryRead(out var item);
                         Assert.Equal(queue.TryDequeue(out var expected), read);
                         Assert.Equal(expected, item);
-                        if (read && line.Count > 0)
+                        if (read && blockedWriters.Count > 0)
                         {
-                            Assert.True(line[0].Wait.Result);
-                            queue.Enqueue(line[0].Item);
-                            line.RemoveAt(0);
+                            Assert.True(blockedWriters[0].Wait.Result);
+                            queue.Enqueue(blockedWriters[0].Item);
+                            blockedWriters.RemoveAt(0);
                         }
 
                         break;
-                    case 6 when line.Count > 0:
-                        var victim = line[n % line.Count];
-                        line.Remove(victim);
+                    case 6 when blockedWriters.Count > 0:
+                        var victim = blockedWriters[n % blockedWriters.Count];
+                        blockedWriters.Remove(victim);
                         victim.Cancel.Cancel();
                         Assert.True(victim.Wait.IsCanceled);
                         Assert.Throws<OperationCanceledException>(() => victim.Wait.GetAwaiter().GetResult());
@@ -266,9 +266,9 @@ public sealed class StressTests
                     case 7 when n % 11 == 0:
                         Assert.Equal(!closed, mailbox.Complete());
                         closed = true;
-                        foreach (var waiting in line)
+                        foreach (var waiting in blockedWriters)
                             Assert.False(waiting.Wait.Result);
-                        line.Clear();
+                        blockedWriters.Clear();
                         break;
                     default:
                         break;

@@ -3,7 +3,7 @@ namespace Mosaik.Waiting.Tests;
 public sealed class UnstoppableWorkTests
 {
     [Fact]
-    public async Task Who_is_cancelled_does_not_wait_for_the_end()
+    public async Task Cancellation_abandons_the_wait_before_the_work_completes()
     {
         var work = new TaskCompletionSource<int>();
         using var stop = new CancellationTokenSource();

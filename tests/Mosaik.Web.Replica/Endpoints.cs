@@ -14,7 +14,7 @@ namespace Mosaik.Web.Replica;
 /// <summary>The test endpoints of each integration. All use GET and return text.</summary>
 internal static class Endpoints
 {
-    public static void MapPieces(this WebApplication app)
+    public static void MapTestEndpoints(this WebApplication app)
     {
         app.MapHub<ChatHub>("/chat");
         app.MapGet("/name", static (IConfiguration settings) => settings["Name"]);

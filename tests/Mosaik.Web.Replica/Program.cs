@@ -21,16 +21,16 @@ var (silence, hour) = (TimeSpan.FromSeconds(30), TimeSpan.FromHours(1));
 var builder = WebApplication.CreateSlimBuilder(args);
 var (services, settings) = (builder.Services, builder.Configuration);
 builder.Logging.AddSimpleConsole(static o => (o.SingleLine, o.TimestampFormat) = (true, "HH:mm:ss.fff ")).SetMinimumLevel(LogLevel.Warning).AddFilter("Orleans", LogLevel.Error);
-services.Configure<HostOptions>(static o => o.ShutdownTimeout = BusyMachine.Patience);
+services.Configure<HostOptions>(static o => o.ShutdownTimeout = BusyMachine.Timeout);
 
-SwitchedSocket? cable = null;
+SwitchedSocket? socket = null;
 settings.AddMosaik();
-services.AddMosaik("shop", o => settings.GetValue<bool>("CanBeCut") ? o with { SocketFactory = at => cable = new(at) } : o)
+services.AddMosaik("shop", o => settings.GetValue<bool>("CanBeCut") ? o with { SocketFactory = at => socket = new(at) } : o)
     .AddMap<string, string>("settings")
-    .AddRateLimits(BusyMachine.Patience);
-services.AddSignalR(static o => o.ClientTimeoutInterval = o.HandshakeTimeout = BusyMachine.Patience).AddMosaik();
-services.AddSession(static o => o.IOTimeout = BusyMachine.Patience).AddMosaikCache(o => o with { ResponseTimeout = silence });
-services.AddDataProtection().SetApplicationName("shop").PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience });
+    .AddRateLimits(BusyMachine.Timeout);
+services.AddSignalR(static o => o.ClientTimeoutInterval = o.HandshakeTimeout = BusyMachine.Timeout).AddMosaik();
+services.AddSession(static o => o.IOTimeout = BusyMachine.Timeout).AddMosaikCache(o => o with { ResponseTimeout = silence });
+services.AddDataProtection().SetApplicationName("shop").PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Timeout });
 services.AddAuthentication().AddCookie(static o => o.Cookie.Path = "/visit"); // the output cache skips authenticated requests
 services.AddHybridCache(o => o.DefaultEntryOptions = new() { Expiration = hour, LocalCacheExpiration = hour }).AddMosaik();
 services.AddMosaikOutputCache(o => o.DefaultExpirationTimeSpan = hour);
@@ -45,7 +45,7 @@ services.AddReverseProxy().AddServiceDiscoveryDestinationResolver().LoadFromMemo
     [new() { RouteId = "all", ClusterId = "shop", Match = new() { Path = "/proxied" }, Transforms = [new Dictionary<string, string> { ["PathSet"] = "/name" }] }],
     [new() { ClusterId = "shop", LoadBalancingPolicy = "RoundRobin", Destinations = new Dictionary<string, DestinationConfig> { ["all"] = new() { Address = "http://shop" } } }]);
 foreach (var provider in (string[])["Clustering", "GrainStorage:Default", "Reminders"])
-    settings.AddInMemoryCollection([new($"Orleans:{provider}:ProviderType", "Mosaik"), new($"Orleans:{provider}:Timeout", $"{BusyMachine.Patience}")]);
+    settings.AddInMemoryCollection([new($"Orleans:{provider}:ProviderType", "Mosaik"), new($"Orleans:{provider}:Timeout", $"{BusyMachine.Timeout}")]);
 builder.UseOrleans(silo => silo
     .ConfigureEndpoints(IPAddress.Loopback, settings.GetValue<int>("SiloPort"), gatewayPort: 0)
     .Configure<ReminderOptions>(static o => o.MinimumReminderPeriod = AlarmGrain.Period)
@@ -55,8 +55,8 @@ await using var app = builder.Build();
 app.UseAuthentication().UseSession().UseOutputCache().UseRateLimiter();
 app.MapMosaikHealthChecks();
 app.MapReverseProxy();
-app.MapPieces();
-app.MapGet("/cut/{isCut}", (bool isCut) => cable!.IsCut = isCut); // tests call this only if CanBeCut is set
+app.MapTestEndpoints();
+app.MapGet("/cut/{isCut}", (bool isCut) => socket!.IsCut = isCut); // tests call this only if CanBeCut is set
 
 var node = app.Services.GetRequiredService<Network>().Local;
 Console.WriteLine($"node {node.Id}@{node.Address.EndPoints.First()}");

@@ -79,7 +79,7 @@ internal static class StarvedPool
 
     private static void Until(Func<bool> condition)
     {
-        if (!SpinWait.SpinUntil(condition, BusyMachine.Patience))
+        if (!SpinWait.SpinUntil(condition, BusyMachine.Timeout))
             throw new TimeoutException();
     }
 
@@ -116,7 +116,7 @@ internal static class StarvedPool
         {
             var builder = Host.CreateEmptyApplicationBuilder(new() { Args = ["Mosaik:Replicas=3", "Mosaik:Listen=127.0.0.1:0", $"Mosaik:Peers={peer}"] });
             builder.Services.AddMosaik("starved", o => o with { SocketFactory = Bind }).AddMap<string, int>("stock");
-            builder.Services.AddMosaikLocks(static o => o.Lease = Lease).AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Patience });
+            builder.Services.AddMosaikLocks(static o => o.Lease = Lease).AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Timeout });
             builder.Logging.AddProvider(Log);
             var host = builder.Build();
             host.Start();

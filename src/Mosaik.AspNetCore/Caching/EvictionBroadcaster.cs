@@ -71,7 +71,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
     public void Start(Func<string, ValueTask> evictLocally)
     {
         _evictLocally = evictLocally;
-        _loops = Task.WhenAll(TaskScheduler.Default.StartForApplication(ListenAsync), TaskScheduler.Default.StartForApplication(EvictShardsAsync));
+        _loops = Task.WhenAll(TaskScheduler.Default.StartApplicationCode(ListenAsync), TaskScheduler.Default.StartApplicationCode(EvictShardsAsync));
     }
 
     /// <summary>

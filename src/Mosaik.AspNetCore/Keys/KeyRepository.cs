@@ -28,7 +28,7 @@ namespace Mosaik.AspNetCore.Keys;
 internal sealed partial class KeyRepository(IServiceProvider provider, string name, Func<CollectionOptions, CollectionOptions>? configure)
     : IDeletableXmlRepository, IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
-    private const string First = "first";
+    private const string FirstKeyEntry = "first";
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
@@ -89,7 +89,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
-    private KeyManagementOptions Management => provider.GetRequiredService<IOptions<KeyManagementOptions>>().Value;
+    private KeyManagementOptions ManagementOptions => provider.GetRequiredService<IOptions<KeyManagementOptions>>().Value;
 
     /// <summary>
     /// Returns all keys and revocations. Keys loaded from the local disk are returned even while the map is offline. If the map is empty,
@@ -127,14 +127,14 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     public void Import(IEnumerable<XElement> elements, bool areNew)
     {
         var (map, copies) = (Map, elements.Select(static element => new XElement(element)).ToArray());
-        AfterEarlierImports(() => ImportAsync(map, copies, areNew));
+        EnqueueAfterImports(() => ImportAsync(map, copies, areNew));
     }
 
     /// <summary>
     /// Logs a warning in the background if the map has no keys. The check is queued with the imports, so it runs before Data Protection's
     /// newly created key is added to the map.
     /// </summary>
-    public void WarnIfNothingWasImported(IXmlRepository previous) => AfterEarlierImports(async () =>
+    public void WarnIfNothingWasImported(IXmlRepository previous) => EnqueueAfterImports(async () =>
     {
         try
         {
@@ -153,7 +153,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     public void StoreElement(XElement element, string friendlyName)
     {
         ArgumentNullException.ThrowIfNull(element);
-        var isFirst = _wasEmpty && element.Name == "key" && Management.AutoGenerateKeys;
+        var isFirst = _wasEmpty && element.Name == "key" && ManagementOptions.AutoGenerateKeys;
         NodeWork.Block(() => StoreAsync(element.ToString(SaveOptions.DisableFormatting), isFirst));
         _wasEmpty = false;
         NotifyChanged();
@@ -179,7 +179,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         _ = Map;
-        if (Management.XmlRepository is { } used and not (KeyRepository or MigratingKeyRepository))
+        if (ManagementOptions.XmlRepository is { } used and not (KeyRepository or MigratingKeyRepository))
             Overridden(_logger, Describe(used), name);
         return Task.CompletedTask;
     }
@@ -215,7 +215,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
                 + $"all users. Set a data directory or, if that is acceptable, set Mosaik:Collections:{name}:Stored to false");
         }
 
-        if (starter.Options?.Key is null && options is { Secret: null, Tickets.Count: 0 } && Management.XmlEncryptor is null)
+        if (starter.Options?.Key is null && options is { Secret: null, Tickets.Count: 0 } && ManagementOptions.XmlEncryptor is null)
         {
             throw starter.Section.Invalid("Key", "is missing. Anyone who knows the network name could read the Data Protection keys and forge "
                 + $"cookies. Set a network key, set Mosaik:Collections:{name}:Secret, or call ProtectKeysWithCertificate");
@@ -223,7 +223,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
         var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard });
         _timeout = options.WriteTimeout;
-        _watching = TaskScheduler.Default.StartForApplication(() => WatchAsync(map));
+        _watching = TaskScheduler.Default.StartApplicationCode(() => WatchAsync(map));
         return map;
     }
 
@@ -233,7 +233,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// </summary>
     private IReadOnlyCollection<XElement>? AdoptReplacedKeys()
     {
-        if (Replaced is not { } previous || Management.XmlRepository != this)
+        if (Replaced is not { } previous || ManagementOptions.XmlRepository != this)
             return null;
         try
         {
@@ -291,12 +291,12 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
-    private void AfterEarlierImports(Func<Task> step)
+    private void EnqueueAfterImports(Func<Task> step)
     {
         lock (_lock)
         {
             var earlier = _importing;
-            _importing = TaskScheduler.Default.StartForApplication(async () =>
+            _importing = TaskScheduler.Default.StartApplicationCode(async () =>
             {
                 await earlier.ConfigureAwait(false);
                 await step().ConfigureAwait(false);
@@ -306,7 +306,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
 
     private async Task StoreAsync(string text, bool isFirst)
     {
-        if (!isFirst || await Map.TryCompareExchangeAsync(First, default, text).ConfigureAwait(false))
+        if (!isFirst || await Map.TryCompareExchangeAsync(FirstKeyEntry, default, text).ConfigureAwait(false))
             await Map.SetAsync(HashOf(text), text).ConfigureAwait(false);
     }
 

@@ -48,8 +48,8 @@ internal sealed partial class Backplane
             if (CheckPendingServers(request) && extension < MaxExtension)
                 extension += CheckInterval;
             if (TimeProvider.System.GetElapsedTime(start) > _responseTimeout + extension && !request.IsAccepted.IsCompleted
-                && Requests.PendingServersOf(request) is [var silent, ..])
-                throw NoResponseError(silent, connection, $"did not report within {_responseTimeout}");
+                && Requests.PendingServersOf(request) is [var unresponsive, ..])
+                throw NoResponseError(unresponsive, connection, $"did not report within {_responseTimeout}");
         }
 
         if (await isAccepted.ConfigureAwait(false))

@@ -40,8 +40,8 @@ internal sealed partial class Backplane : IAsyncDisposable
             new BroadcastOptions { AffectsReadiness = options.AffectsReadiness, Format = DatumFormat.Postcard, HasTopics = true });
         Clients = new HubClients(_broadcast);
         _metrics = new SignalRMetrics(network.Groups.Context.Meter, network.NetworkId, SettingText.Visible(options.Prefix + hub));
-        _receiving = TaskScheduler.Default.StartForApplication(ReceiveAsync);
-        _watching = TaskScheduler.Default.StartForApplication(WatchOwnersAsync);
+        _receiving = TaskScheduler.Default.StartApplicationCode(ReceiveAsync);
+        _watching = TaskScheduler.Default.StartApplicationCode(WatchOwnersAsync);
         _maxExitDelay = network.Streams.Options.DrainTimeout + ExitMargin;
         AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
     }

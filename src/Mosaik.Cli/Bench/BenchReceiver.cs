@@ -9,11 +9,11 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
     private const int MaxLatencies = 20_000_000;
 
     private readonly List<long> _latencies = [];
-    private long _first;
-    private long _last;
+    private long _firstReceivedAt;
+    private long _lastReceivedAt;
     private long _count;
     private long _bytes;
-    private TimeSpan _cpu;
+    private TimeSpan _cpuAtStart;
 
     public async Task<BenchResult> RunAsync(CancellationToken cancellation)
     {
@@ -31,19 +31,19 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
                 if (phase == BenchMessage.End)
                     return Result();
                 if (phase == BenchMessage.Measured)
-                    Count(message.Length, timestamp);
+                    Record(message.Length, timestamp);
             }
         }
 
         throw new ToolException("the sender disconnected before the benchmark finished");
     }
 
-    private void Count(int length, long timestamp)
+    private void Record(int length, long timestamp)
     {
         var now = Stopwatch.GetTimestamp();
         if (_count == 0)
-            (_first, _cpu) = (now, Environment.CpuUsage.TotalTime);
-        _last = now;
+            (_firstReceivedAt, _cpuAtStart) = (now, Environment.CpuUsage.TotalTime);
+        _lastReceivedAt = now;
         _count++;
         _bytes += length;
         if (_latencies.Count < MaxLatencies)
@@ -54,8 +54,8 @@ internal sealed class BenchReceiver(Consumer<byte[]> consumer)
     {
         if (_count < 2)
             throw new ToolException("too few messages arrived during the measurement; increase --duration or --rate");
-        var seconds = Stopwatch.GetElapsedTime(_first, _last).TotalSeconds;
-        var cpu = (Environment.CpuUsage.TotalTime - _cpu).TotalMicroseconds / _count;
+        var seconds = Stopwatch.GetElapsedTime(_firstReceivedAt, _lastReceivedAt).TotalSeconds;
+        var cpu = (Environment.CpuUsage.TotalTime - _cpuAtStart).TotalMicroseconds / _count;
         _latencies.Sort();
         return new BenchResult(
             _count, seconds, (_count - 1) / seconds, _bytes / seconds / 1e6, cpu, LatencyMicroseconds(0.5), LatencyMicroseconds(0.99), LatencyMicroseconds(1));

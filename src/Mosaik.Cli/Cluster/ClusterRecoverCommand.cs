@@ -16,18 +16,18 @@ internal static class ClusterRecoverCommand
     private static async Task<int> RunAsync(ClusterSession session, CancellationToken cancellation)
     {
         var node = session.Node;
-        var steps = await PlanAsync(session, cancellation);
-        ClusterCommands.Print(node, ["group", "id", "survivor", "disk", "last", "committed", "action"], steps.ConvertAll(step => RowOf(session, step)));
-        var (chosen, lost) = (steps.FindAll(static step => step.Blocker is null), steps.Count(static step => step.Plan.Verdict != RecoveryVerdict.HasQuorum));
+        var recoveries = await PlanAsync(session, cancellation);
+        ClusterCommands.Print(node, ["group", "id", "survivor", "disk", "last", "committed", "action"], recoveries.ConvertAll(recovery => RowOf(session, recovery)));
+        var (chosen, lost) = (recoveries.FindAll(static recovery => recovery.Blocker is null), recoveries.Count(static recovery => recovery.Plan.Verdict != RecoveryVerdict.HasQuorum));
         if (chosen.Count == 0)
             throw new ToolException($"{(lost == 0 ? "every group has a reachable quorum" : "no group can be recovered")}, so nothing was changed");
         await ClusterCommands.ConfirmAsync(node.Parsed, RisksOf(session, chosen), cancellation);
 
         // Plan again, because missing voters may have come back while the confirmation prompt was open.
         var (current, recovered) = (await PlanAsync(session, cancellation), new List<GroupId>());
-        foreach (var survivor in chosen.Select(static step => step.Member))
+        foreach (var survivor in chosen.Select(static recovery => recovery.Member))
         {
-            var isUnchanged = current.Exists(step => step is { Blocker: null, Member: var now } && (now.Group, now.Node, now.Log) == (survivor.Group, survivor.Node, survivor.Log));
+            var isUnchanged = current.Exists(recovery => recovery is { Blocker: null, Member: var now } && (now.Group, now.Node, now.Log) == (survivor.Group, survivor.Node, survivor.Log));
             if (await ClusterCommands.TryAsync(node, survivor, async () => isUnchanged ? await session.Client.RecoverAsync(survivor, cancellation) : "its members have changed in the meantime"))
                 recovered.Add(survivor.Group);
         }
@@ -41,40 +41,40 @@ internal static class ClusterRecoverCommand
         return ExitCode.Success;
     }
 
-    private static async Task<List<Step>> PlanAsync(ClusterSession session, CancellationToken cancellation) =>
+    private static async Task<List<GroupRecovery>> PlanAsync(ClusterSession session, CancellationToken cancellation) =>
     [
-        .. from members in await session.SurveyAsync(session.Node.Parsed.GetValue(ClusterCommands.Group), cancellation)
+        .. from members in await session.QueryMembersAsync(session.Node.Parsed.GetValue(ClusterCommands.Group), cancellation)
            let plan = RecoveryPlan.Of(members, session.Running)
-           select new Step(plan.Survivor ?? members[0], plan, plan.Verdict switch
+           select new GroupRecovery(plan.Survivor ?? members[0], plan, plan.Verdict switch
            {
                RecoveryVerdict.HasQuorum => "a quorum is reachable",
                RecoveryVerdict.Disconnected => "a quorum of its voters is running, so restore the connection between them",
-               RecoveryVerdict.VoterIsIdle => "a missing voter is running without reporting its data, so correct the cause that 'mosaik status' shows, or stop it",
+               RecoveryVerdict.VoterLogNotLoaded => "a missing voter is running without reporting its data, so correct the cause that 'mosaik status' shows, or stop it",
                RecoveryVerdict.Conflict => "it has several histories, so connect its members and run 'mosaik cluster resolve'",
                RecoveryVerdict.NoSurvivor => "no running voter has a usable copy, so start one that has, or restore a backup",
                _ => session.BlockerOf(members[0]),
            }),
     ];
 
-    private static string[] RowOf(ClusterSession session, Step step) =>
+    private static string[] RowOf(ClusterSession session, GroupRecovery recovery) =>
     [
-        step.Member.Title, $"{step.Member.Group:S}",
-        .. step.Plan.Survivor is { } survivor
+        recovery.Member.Title, $"{recovery.Member.Group:S}",
+        .. recovery.Plan.Survivor is { } survivor
             ? [session.NameOf(survivor.Node), survivor.Has(MemberReportFlags.IsStored) ? "yes" : "no", $"{survivor.Log.Index}", $"{survivor.Committed}"]
             : (string[])["-", "-", "-", "-"],
-        step.Blocker is { } blocker ? $"none: {blocker}" : "recover",
+        recovery.Blocker is { } blocker ? $"none: {blocker}" : "recover",
     ];
 
-    private static IEnumerable<string> RisksOf(ClusterSession session, List<Step> steps)
+    private static IEnumerable<string> RisksOf(ClusterSession session, List<GroupRecovery> recoveries)
     {
-        var missing = steps.SelectMany(static step => step.Member.Unreached).Select(voter => session.NameOf(voter.PeerId)).ToList();
+        var missing = recoveries.SelectMany(static recovery => recovery.Member.DisconnectedVoters).Select(voter => session.NameOf(voter.PeerId)).ToList();
         yield return $"Acknowledged writes that reached only the missing voters{(missing.Count > 0 ? $" ({Phrases.List(missing)})" : "")} will be lost. "
             + "Their revisions and fencing tokens may be issued again, and their jobs may run again.";
         yield return "If the missing voters are still running behind a network partition, stop them first: their writes are discarded when it heals.";
-        if (steps.Exists(static step => step.Member.Committed < step.Member.Log.Index))
+        if (recoveries.Exists(static recovery => recovery.Member.Committed < recovery.Member.Log.Index))
             yield return "The entries after COMMITTED will be applied, even if their callers received an error.";
         yield return "Until more replicas have joined, writes are acknowledged by the survivor alone. Do not restart a survivor without a disk before then.";
-        foreach (var ahead in steps.Select(static step => step.Plan.Ahead).OfType<MemberReport>())
+        foreach (var ahead in recoveries.Select(static recovery => recovery.Plan.MemberAhead).OfType<MemberReport>())
         {
             yield return $"{session.NameOf(ahead.Node)} has {ahead.Title} up to entry {ahead.Log.Index}, but is a learner or is suspended. "
                 + "Its copy will be discarded, so save it first with 'export --from'.";
@@ -85,5 +85,5 @@ internal static class ClusterRecoverCommand
     /// The recovery plan for one group. <c>Member</c> is the member to promote, or an arbitrary member if none qualifies. <c>Blocker</c> is
     /// the reason for skipping the group, or null if the group can be recovered.
     /// </summary>
-    private sealed record Step(MemberReport Member, RecoveryPlan Plan, string? Blocker);
+    private sealed record GroupRecovery(MemberReport Member, RecoveryPlan Plan, string? Blocker);
 }

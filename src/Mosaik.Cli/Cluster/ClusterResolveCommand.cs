@@ -69,11 +69,11 @@ internal static class ClusterResolveCommand
             // Another operator may have resolved the conflict differently while the confirmation prompt was open.
             var isUnchanged = current.Exists(now => now.AnyMember.Group == anyMember.Group && now.Kept?.Id == kept?.Id);
             if (await ClusterCommands.TryAsync(
-                node, anyMember, async () => isUnchanged && kept is not null ? await session.Client.KeepAsync(plan, kept, cancellation) : "its histories have changed in the meantime"))
+                node, anyMember, async () => isUnchanged && kept is not null ? await session.Client.KeepHistoryAsync(plan, kept, cancellation) : "its histories have changed in the meantime"))
                 resolved.Add(anyMember.Group);
         }
 
-        if (!await session.WaitUntilAsync(resolved, static members => members.All(static member => member.Rival is null), cancellation))
+        if (!await session.WaitUntilAsync(resolved, static members => members.All(static member => member.ConflictingHistory is null), cancellation))
             throw new ToolException("the decision has been made, but has not reached all members yet; run 'mosaik status'");
         if (resolved.Count < conflicts.Count)
             throw new ToolException($"{resolved.Count} of {conflicts.Count} conflicts were resolved");
@@ -83,7 +83,7 @@ internal static class ClusterResolveCommand
 
     private static async Task<List<Conflict>> FindAsync(ClusterSession session, CancellationToken cancellation) =>
     [
-        .. from members in await session.SurveyAsync(session.Node.Parsed.GetValue(ClusterCommands.Group), cancellation)
+        .. from members in await session.QueryMembersAsync(session.Node.Parsed.GetValue(ClusterCommands.Group), cancellation)
            let plan = ConflictPlan.Of(members)
            where plan is not null
            select new Conflict(members[0], plan, session.Node.Parsed.GetValue(Keep) switch
@@ -91,7 +91,7 @@ internal static class ClusterResolveCommand
                null => null,
                Older => plan.Sides[0],
                Younger => plan.Sides[^1],
-               var name => plan.Sides.FirstOrDefault(side => side.Members.Any(member => session.IsNamed(member.Node, name))),
+               var name => plan.Sides.FirstOrDefault(side => side.Members.Any(member => session.MatchesNameOrId(member.Node, name))),
            }),
     ];
 

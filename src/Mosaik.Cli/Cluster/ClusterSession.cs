@@ -18,7 +18,7 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
 
     public Node Node => node;
 
-    /// <summary>The nodes that were running during the last call to <see cref="SurveyAsync"/>.</summary>
+    /// <summary>The nodes that were running during the last call to <see cref="QueryMembersAsync"/>.</summary>
     public PeerId[] Running { get; private set; } = [];
 
     public ClusterClient Client => field ??= new ClusterClient(node.Network.Local, KeyOf);
@@ -26,30 +26,30 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     public string NameOf(PeerId peer) => _watcher.Overview.NameOf(peer);
 
     /// <summary>Whether <paramref name="text"/> is the peer's name, or a prefix of the peer's id with at least six digits.</summary>
-    public bool IsNamed(PeerId peer, string text) => NameOf(peer) == text || (text.Length >= 6 && $"{peer}".StartsWith(text, StringComparison.OrdinalIgnoreCase));
+    public bool MatchesNameOrId(PeerId peer, string text) => NameOf(peer) == text || (text.Length >= 6 && $"{peer}".StartsWith(text, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>
     /// Queries all running nodes and returns their member reports, one array per group. <paramref name="group"/> filters the groups by name
     /// or id; null selects all groups.
     /// </summary>
-    public async Task<List<MemberReport[]>> SurveyAsync(string? group, CancellationToken cancellation)
+    public async Task<List<MemberReport[]>> QueryMembersAsync(string? group, CancellationToken cancellation)
     {
         var overview = await WatchOptions.SettleAsync(node, _watcher, wait, cancellation);
         Running = [.. overview.Nodes.Where(peer => peer.State != NodeState.Unresponsive && peer.Id != node.Network.Local.Id).Select(static peer => peer.Id)];
-        var answers = await Task.WhenAll(Running.Select(TrySurveyAsync));
-        _unresponsive = [.. Running.Where((_, i) => answers[i] is null)];
+        var responses = await Task.WhenAll(Running.Select(TryQueryNodeAsync));
+        _unresponsive = [.. Running.Where((_, i) => responses[i] is null)];
         if (_unresponsive.Length == Running.Length)
             throw new ToolException("no node has answered; the nodes must be reachable, run a version with 'mosaik cluster', and have SharesStatus enabled");
-        var groups = answers.SelectMany(static answer => answer ?? []).GroupBy(static member => member.Group)
+        var groups = responses.SelectMany(static response => response ?? []).GroupBy(static member => member.Group)
             .Where(members => group is null || GroupIdPrefix.Matches(members.Key, group) || members.Any(member => member.Name == group || member.Store == StoreId.From(group)))
             .Select(static members => members.ToArray()).OrderBy(static members => members[0].Title, StringComparer.Ordinal).ToList();
         return groups.Count > 0 || group is null ? groups : throw new ToolException($"no running node has a group '{group}' with the safety mode Majority or Strict");
 
-        async Task<List<MemberReport>?> TrySurveyAsync(PeerId peer)
+        async Task<List<MemberReport>?> TryQueryNodeAsync(PeerId peer)
         {
             try
             {
-                return await Client.SurveyAsync(peer, cancellation);
+                return await Client.ListGroupsAsync(peer, cancellation);
             }
             catch (Exception error) when (error is LinkException or MosaikTimeoutException)
             {
@@ -64,7 +64,7 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     public async Task<bool> WaitUntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, CancellationToken cancellation)
     {
         var startedAt = TimeProvider.System.GetTimestamp();
-        while ((await SurveyAsync(null, cancellation)).Count(members => groups.Contains(members[0].Group) && isDone(members)) < groups.Count)
+        while ((await QueryMembersAsync(null, cancellation)).Count(members => groups.Contains(members[0].Group) && isDone(members)) < groups.Count)
         {
             if (TimeProvider.System.GetElapsedTime(startedAt) > wait)
                 return false;
@@ -79,7 +79,7 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     {
         if (member.Has(MemberReportFlags.NeedsTicket))
             return "it admits only nodes with a ticket, so stop its members and use 'mosaik group recover'";
-        if (member.KeyCheck is not null && KeyOf(member) is null)
+        if (member.KeyFingerprint is not null && KeyOf(member) is null)
             return "its secret is missing or wrong; pass --collection-secret-file or --group-key-file";
 
         // A running member that did not respond makes the change unsafe. It may be part of a quorum, hold newer writes, or run an older
@@ -92,5 +92,5 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     public ValueTask DisposeAsync() => _watcher.DisposeAsync();
 
     private GroupKey? KeyOf(MemberReport member) =>
-        Array.Find<GroupKey?>([GroupKey.FromName(member.Store, secret), groupKey], key => key is not null && MemberReport.CheckOf(key) == member.KeyCheck);
+        Array.Find<GroupKey?>([GroupKey.FromName(member.Store, secret), groupKey], key => key is not null && MemberReport.FingerprintOf(key) == member.KeyFingerprint);
 }

@@ -26,8 +26,8 @@ internal static class StaleExport
     {
         var (parsed, from) = (node.Parsed, node.Parsed.GetValue(From));
         await using var session = new ClusterSession(node, wait, CollectionCommands.SecretOf(parsed), groupKey: null);
-        var members = (await session.SurveyAsync(name, cancellation)).SelectMany(static group => group)
-            .Where(member => from is null || session.IsNamed(member.Node, from)).ToList();
+        var members = (await session.QueryMembersAsync(name, cancellation)).SelectMany(static group => group)
+            .Where(member => from is null || session.MatchesNameOrId(member.Node, from)).ToList();
         if (from is null && members.Exists(static member => member.Has(MemberReportFlags.HasLeader)))
             return false;
         var holders = MemberReport.WithData(members);
@@ -35,7 +35,7 @@ internal static class StaleExport
             throw new ToolException($"no running node{(from is null ? "" : $" named '{from}'")} has a copy of '{name}'");
         if (holders.Exists(member => member.Group != source.Group))
             throw new ToolException($"several collections are named '{name}'; pass --from, and the id from 'mosaik group status' instead of the name");
-        if (from is null && holders.Exists(member => member.HistoryId != source.HistoryId || member.Rival is not null))
+        if (from is null && holders.Exists(member => member.HistoryId != source.HistoryId || member.ConflictingHistory is not null))
             throw new ToolException($"'{name}' has conflicting histories; list them with 'mosaik cluster resolve', and choose a node with --from");
 
         var (content, items, refusal) = await session.Client.ExportAsync(source, cancellation);

@@ -221,17 +221,17 @@ internal static class CollectionCommands
     private static async Task<(CollectionShape Shape, Safety Safety)> FindAsync(
         Node node, string kind, string title, UniqueId? secret, TimeSpan wait, CancellationToken timeout, CancellationToken cancellation)
     {
-        var (parsed, known) = (node.Parsed, CollectionShape.KindOf(kind));
-        var arguments = Array.ConvertAll(known.Roles, static role => role.ToUpperInvariant());
-        var assumed = new CollectionShape(known, Array.ConvertAll(arguments, a => TypeOf(parsed.CommandResult, a)!)); // the parser has rejected unknown types
+        var (parsed, dataType) = (node.Parsed, CollectionShape.KindOf(kind));
+        var arguments = Array.ConvertAll(dataType.Roles, static role => role.ToUpperInvariant());
+        var assumed = new CollectionShape(dataType, Array.ConvertAll(arguments, a => TypeOf(parsed.CommandResult, a)!)); // the parser has rejected unknown types
         if (kind == "table" && parsed.GetResult(Value) is not { Implicit: false })
             assumed.Types[^1] = new RawType(DatumFormat.Json().WireName!); // WireName is null only for the postcard format
         if (kind == "table" && parsed.GetValue(Member) && parsed.GetValue(SafetyOption)?.Digest is null)
             throw new UsageException("a table needs a quorum; with --member, pass --safety majority:N, where N is the number of replicas");
         if (parsed.GetValue(Member))
             return (assumed, parsed.GetValue(SafetyOption) ?? Safety.Available);
-        var isGiven = Array.ConvertAll(arguments, a => parsed.GetResult(OptionOf(a).Option) is { Implicit: false });
-        var search = new CollectionSearch(node, parsed.GetRequiredValue(Name), assumed, isGiven)
+        var isExplicit = Array.ConvertAll(arguments, a => parsed.GetResult(OptionOf(a).Option) is { Implicit: false });
+        var search = new CollectionSearch(node, parsed.GetRequiredValue(Name), assumed, isExplicit)
         {
             Safety = parsed.GetValue(SafetyOption),
             Secret = secret,

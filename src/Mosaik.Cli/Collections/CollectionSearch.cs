@@ -14,10 +14,10 @@ namespace Mosaik.Cli.Collections;
 /// <param name="node">The command's node.</param>
 /// <param name="name">The name of the collection.</param>
 /// <param name="assumed">The types on the command line, or their defaults. They are used to find members that announce no types.</param>
-/// <param name="isGiven">
+/// <param name="isExplicit">
 /// For each type, whether it was specified explicitly on the command line. An explicit type must match the announced type.
 /// </param>
-internal sealed class CollectionSearch(Node node, string name, CollectionShape assumed, bool[] isGiven)
+internal sealed class CollectionSearch(Node node, string name, CollectionShape assumed, bool[] isExplicit)
 {
     /// <summary>The value of <c>--safety</c>, or null if the option is absent.</summary>
     public Safety? Safety { get; init; }
@@ -80,7 +80,7 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
     // bootstrapped.
     private bool Accepts(CollectionShape shape, Safety safety) =>
         shape.Kind == assumed.Kind && (Safety is null || Safety.GetType() == safety.GetType())
-        && Enumerable.Range(0, isGiven.Length).All(i => !isGiven[i] || shape.Types[i] == assumed.Types[i]);
+        && Enumerable.Range(0, isExplicit.Length).All(i => !isExplicit[i] || shape.Types[i] == assumed.Types[i]);
 
     private CollectionShape EnsureSupported(CollectionShape shape, Catalog catalog, GroupId id)
     {

@@ -75,7 +75,7 @@ internal static class EventsCommand
         return JsonLine.Of(
             ("at", OverviewJson.TextOf(item.At)), ("kind", kind), ("level", OverviewJson.NameOf(item.Level)),
             ("text", item.Text), ("event.cause", item.Reason.Length > 0 ? item.Reason : null), ("node", item.Data.Peer),
-            ("subject", item.Data.Subject), ("event.reportedBy", item.Reporters.Select(static witness => witness.ToString())),
+            ("subject", item.Data.Subject), ("event.reportedBy", item.Reporters.Select(static reporter => reporter.ToString())),
             ("type", item.Data.Kind == NodeEventKind.TakenBack ? "rolledBack" : kind),
             ("health", OverviewJson.HealthOf(item.Level)), ("event", CurrentNameOf(kind)));
     }

@@ -31,7 +31,7 @@ internal static class PeersCommand
             NodeOptions.Network, Watch, Wait,
         };
         NodeOptions.AddTo(command);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, SettingsOf(parsed).WithRoundTrips(), RunAsync, cancellation));
+        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, SettingsOf(parsed).WithRttProbes(), RunAsync, cancellation));
         return command;
     }
 
@@ -42,7 +42,7 @@ internal static class PeersCommand
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
         var isWatching = node.Parsed.GetValue(Watch);
-        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = isWatching ? RefreshInterval : PollInterval, Probes = false });
+        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = isWatching ? RefreshInterval : PollInterval, ProbesPeers = false });
         return await (!isWatching ? ListAsync(node, watcher, cancellation)
             : node.Json || !Terminal.CanDraw ? FollowAsync(node, watcher, cancellation)
             : ShowAsync(node, watcher, cancellation)).ConfigureAwait(false);

@@ -29,7 +29,7 @@ internal static class TopCommand
         };
         WatchOptions.AddTo(command);
         command.SetAction((parsed, cancellation) => Node.RunAsync(
-            parsed, NodeSettings.ForObserver(parsed).WithRoundTrips() with { Goal = IsOnce(parsed) ? "the report was printed" : null }, RunAsync, cancellation));
+            parsed, NodeSettings.ForObserver(parsed).WithRttProbes() with { Goal = IsOnce(parsed) ? "the report was printed" : null }, RunAsync, cancellation));
         return command;
     }
 

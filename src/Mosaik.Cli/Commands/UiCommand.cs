@@ -18,7 +18,7 @@ internal static class UiCommand
         };
         WatchOptions.AddTo(command);
         command.Options.Remove(NodeOptions.Json);
-        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, NodeSettings.ForObserver(parsed).WithRoundTrips(), RunAsync, cancellation));
+        command.SetAction((parsed, cancellation) => Node.RunAsync(parsed, NodeSettings.ForObserver(parsed).WithRttProbes(), RunAsync, cancellation));
         return command;
     }
 

@@ -140,7 +140,7 @@ internal sealed class FrozenFolder(string path, IReadOnlyDictionary<string, Froz
     /// segment to detect a missing or truncated last segment.
     /// </summary>
     private static bool IsReadAtStart(string name) =>
-        IsJournalFile(name) || name == JournalFiles.Prepared || name.EndsWith(JournalFiles.MarkerExtension, StringComparison.Ordinal);
+        IsJournalFile(name) || name == JournalFiles.PreallocatedName || name.EndsWith(JournalFiles.MarkerExtension, StringComparison.Ordinal);
 
     private static string[] NamesIn(string path) =>
         [.. Directory.EnumerateFiles(path).Select(System.IO.Path.GetFileName).OfType<string>().Where(IsReadAtStart).Order(StringComparer.Ordinal)];

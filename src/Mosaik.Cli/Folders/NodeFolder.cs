@@ -52,8 +52,8 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
             return null;
         return new NodeFolder(
             path,
-            PeerId.TryParse(values["peer"], out var peer) ? peer : throw TextFile.Broken(name, "peer"),
-            IsId(values["network"]) ? NetworkId.From(values["network"]) : throw TextFile.Broken(name, "network"));
+            PeerId.TryParse(values["peer"], out var peer) ? peer : throw TextFile.InvalidLineError(name, "peer"),
+            IsId(values["network"]) ? NetworkId.From(values["network"]) : throw TextFile.InvalidLineError(name, "network"));
     }
 
     public string PathOf(GroupId group) => System.IO.Path.Combine(Path, DataFolder.GroupsName, group.ToString());

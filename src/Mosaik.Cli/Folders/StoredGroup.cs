@@ -49,8 +49,8 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
     public IEnumerable<(string Name, FrozenFile File)> RequiredFiles(FrozenFolder folder)
     {
         yield return (MetadataFileName, folder[MetadataFileName]);
-        var firstBatch = Restored.State?.Header.FirstBatch ?? 1;
-        if (Restored.State is not null && string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenFolder.SnapshotExtension}") is var state)
+        var firstBatch = Restored.Snapshot?.Header.FirstBatch ?? 1;
+        if (Restored.Snapshot is not null && string.Create(CultureInfo.InvariantCulture, $"{firstBatch:x16}{FrozenFolder.SnapshotExtension}") is var state)
             yield return (state, folder[state]);
         foreach (var name in folder.List(FrozenFolder.SegmentExtension))
         {
@@ -67,7 +67,7 @@ internal sealed record StoredGroup(GroupId Id, GroupFile Metadata, Safety Safety
         }
         catch (FormatException)
         {
-            throw TextFile.Broken(MetadataFileName, "safety");
+            throw TextFile.InvalidLineError(MetadataFileName, "safety");
         }
     }
 }

@@ -95,7 +95,7 @@ internal static class ExportCommand
         try
         {
             var index = new LogIndex(1);
-            if (group.Restored.State is { Header.IsEntries: false } state)
+            if (group.Restored.Snapshot is { Header.IsEntries: false } state)
             {
                 restore(state.MachinePieces, state.Header.Cursor);
                 index = state.Header.Cursor.Index.Next;

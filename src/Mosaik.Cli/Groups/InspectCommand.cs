@@ -68,7 +68,7 @@ internal static class InspectCommand
         var available = group.Log.Available;
         var (first, last) = (Math.Max(Math.Max(wanted.Start.Value, available.Start.Value), 1), Math.Min(wanted.End.Value, available.End.Value));
         output.WriteLine();
-        if (group.Restored.State is { Header: { IsEntries: false } state } && wanted.Start <= state.Cursor.Index)
+        if (group.Restored.Snapshot is { Header: { IsEntries: false } state } && wanted.Start <= state.Cursor.Index)
             output.WriteLine($"entries up to {state.Cursor.Index} have been compacted into the snapshot");
         for (var index = first; index <= last; index++)
         {

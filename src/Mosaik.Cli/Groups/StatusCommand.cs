@@ -45,7 +45,7 @@ internal static class StatusCommand
     private static async Task<int> RunAsync(Node node, CancellationToken cancellation)
     {
         var (filter, wait) = (node.Parsed.GetValue(Group) is { Length: > 0 } given ? given : null, node.Parsed.GetValue(Wait) ?? DefaultWait);
-        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = Interval, Probes = false, Names = filter is null ? [] : [filter] });
+        await using var watcher = node.Network.Monitor.Watch(new WatchSettings { Interval = Interval, ProbesPeers = false, Names = filter is null ? [] : [filter] });
         var overview = await WatchOptions.SettleAsync(node, watcher, wait, cancellation);
         var groups = overview.Groups.Where(group => filter is null || GroupIdPrefix.Matches(group.Id, filter) || group.Name == filter || group.Type == filter
             || group.Store == StoreId.From(filter)).ToList();
@@ -66,8 +66,8 @@ internal static class StatusCommand
                 await node.Parsed.InvocationConfiguration.Output.WriteLineAsync(line);
         }
 
-        return groups.Find(static group => WriteBlockerOf(group) is not null) is { } stuck
-            ? throw new ToolException($"group {stuck.Id:S} cannot accept writes: {WriteBlockerOf(stuck)}")
+        return groups.Find(static group => WriteBlockerOf(group) is not null) is { } unavailable
+            ? throw new ToolException($"group {unavailable.Id:S} cannot accept writes: {WriteBlockerOf(unavailable)}")
             : ExitCode.Success;
     }
 

@@ -111,7 +111,7 @@ internal static class JobsCommand
         {
             // If the queue has a secret, its members do not announce the job type, so assume JSON.
             var assumed = new CollectionShape(QueueType.Instance, [new RawType(DatumFormat.Json().WireName ?? "")]);
-            var (shape, safety) = await new CollectionSearch(node, name, assumed, isGiven: []) { Secret = secret }.FindAsync(timeout.Token);
+            var (shape, safety) = await new CollectionSearch(node, name, assumed, isExplicit: []) { Secret = secret }.FindAsync(timeout.Token);
             var options = new WorkQueueOptions { Safety = safety, Secret = secret, Role = GroupRole.Learner, IsStored = false };
             queue = node.Network.Jobs.Open(new QueueIdentity(name, shape.WireNames[0]), options, null).Driver;
             var leader = await queue.Group.QueryAsync(default, Consistency.Strong, new CallOptions { Timeout = Timeout.InfiniteTimeSpan }, timeout.Token);

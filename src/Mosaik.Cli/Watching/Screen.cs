@@ -25,7 +25,7 @@ internal static class Screen
         if (screen.ShowsEvents)
         {
             lines.AddRange("", TextWidth.Truncate("EVENTS", width));
-            lines.AddRange(overview.Digest.Select(item => HealthText.Of(item, overview.At)).Where(line => screen.Matches([line])).Select(line => TextWidth.Truncate(line, width)));
+            lines.AddRange(overview.MergedEvents.Select(item => HealthText.Of(item, overview.At)).Where(line => screen.Matches([line])).Select(line => TextWidth.Truncate(line, width)));
             return [.. lines.Take(height)];
         }
 

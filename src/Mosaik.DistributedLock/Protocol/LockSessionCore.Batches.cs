@@ -14,7 +14,7 @@ internal sealed partial class LockSessionCore
     private const int MaxWastedGrants = 4;
 
     /// <summary>For a congested lock, a batch includes one new waiter per permit plus this many extra waiters.</summary>
-    private const int SpareWaiters = 4;
+    private const int ExtraWaiters = 4;
 
     private static readonly TimeSpan CongestionTime = TimeSpan.FromSeconds(1);
 
@@ -91,12 +91,12 @@ internal sealed partial class LockSessionCore
             // does not starve.
             var waiters = claims.Where(static claim => claim is { Waits: true, WasSent: false }).ToList();
             var permits = claims.Key is Ticket ticket ? ticket.Kind == TicketKind.Read ? MaxBatch : ticket.Permits : 1;
-            var limit = Math.Clamp(permits, 1, MaxBatch) + SpareWaiters;
+            var limit = Math.Clamp(permits, 1, MaxBatch) + ExtraWaiters;
             postponed.UnionWith(waiters.Skip(1).SkipLast(limit));
             if (waiters.Count > limit + 1)
                 _congested[claims.Key] = Now + CongestionTime;
-            var places = claims.Where(static claim => claim is { HasGivenUp: true, WastedGrants: < MaxWastedGrants });
-            foreach (var (abandoned, successor) in places.Zip(waiters.TakeLast(limit)))
+            var abandonedClaims = claims.Where(static claim => claim is { HasGivenUp: true, WastedGrants: < MaxWastedGrants });
+            foreach (var (abandoned, successor) in abandonedClaims.Zip(waiters.TakeLast(limit)))
             {
                 Remove(abandoned, ClaimEvent.Released);
                 _claims.Remove(successor.Number);

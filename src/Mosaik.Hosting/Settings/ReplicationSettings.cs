@@ -7,14 +7,14 @@ namespace Mosaik.Hosting.Settings;
 internal static class ReplicationSettings
 {
     /// <summary>
-    /// Returns a copy of <paramref name="options"/> with the section's values applied. Throws for unknown keys; <paramref name="ownKeys"/>
+    /// Returns a copy of <paramref name="options"/> with the section's values applied. Throws for unknown keys; <paramref name="additionalKeys"/>
     /// lists additional valid keys that the caller reads itself.
     /// </summary>
-    public static T Bind<T>(this SettingsSection section, T options, params string[] ownKeys)
+    public static T Bind<T>(this SettingsSection section, T options, params string[] additionalKeys)
         where T : ReplicationOptions
     {
         section.RejectUnknownKeys(
-            [.. ownKeys, "Safety", "Role", "Secret", "IsStored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "ElectionTimeout", "QuorumHoldTime", "Stored", "MayFound"]);
+            [.. additionalKeys, "Safety", "Role", "Secret", "IsStored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "ElectionTimeout", "QuorumHoldTime", "Stored", "MayFound"]);
         return options with
         {
             ExplicitSafety = section.Value("Safety", SafetyText.Parse, options.ExplicitSafety),

@@ -35,7 +35,7 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
     // These methods resume on the grain's scheduler, because they modify the grain's state.
     public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
-        var row = await _table.GetAsync(KeyOf(stateName, grainId)).ForOrleansAsync().ConfigureAwait(true);
+        var row = await _table.GetAsync(KeyOf(stateName, grainId)).TranslateErrorsAsync().ConfigureAwait(true);
         grainState.State = row is not null && _serializer.Deserialize<T>(new BinaryData(row.Value)) is { } state ? state : _activators.GetActivator<T>().Create();
         (grainState.ETag, grainState.RecordExists) = (row?.Revision.ToString(), row is not null);
     }
@@ -47,7 +47,7 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
         // The default serializer can serialize some types and properties that it cannot deserialize. Verify the round trip, so that the
         // error surfaces in this write instead of the grain's next activation.
         RoundTrip.Require(grainState.State, _serializer.Deserialize<T>(new BinaryData(bytes)), bytes, state => _serializer.Serialize(state).ToArray());
-        var revision = await _table.CompareAndSetAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag), bytes).ForOrleansAsync().ConfigureAwait(true)
+        var revision = await _table.CompareAndSetAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag), bytes).TranslateErrorsAsync().ConfigureAwait(true)
             ?? throw Conflict(stateName, grainId, eTag);
         (grainState.ETag, grainState.RecordExists) = (revision.ToString(), true);
     }
@@ -55,7 +55,7 @@ internal sealed class GrainStorage : IGrainStorage, ILifecycleParticipant<ISiloL
     public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
     {
         var eTag = grainState.ETag;
-        if (!await _table.CompareAndRemoveAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag)).ForOrleansAsync().ConfigureAwait(true))
+        if (!await _table.CompareAndRemoveAsync(KeyOf(stateName, grainId), SiloTables.RevisionOf(eTag)).TranslateErrorsAsync().ConfigureAwait(true))
             throw Conflict(stateName, grainId, eTag);
         (grainState.State, grainState.ETag, grainState.RecordExists) = (_activators.GetActivator<T>().Create(), null, false);
     }

@@ -40,26 +40,26 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, services.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default);
-        var all = await WaitForCurrentAsync(stop.Token).ForOrleansAsync().ConfigureAwait(false);
+        var all = await WaitForCurrentAsync(stop.Token).TranslateErrorsAsync().ConfigureAwait(false);
         return new((begin < end ? Between(begin, end) : Between(begin, uint.MaxValue).Concat(Between(-1, end))).Select(EntryOf));
 
         IEnumerable<TableRow<Key, Schedule>> Between(long after, long last) => all.Range((after + 1, "", "", ""), (last + 1, "", "", ""));
     }
 
     public async Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName) =>
-        await _table.GetAsync(KeyOf(grainId, reminderName)).ForOrleansAsync().ConfigureAwait(false) is { } row ? EntryOf(row) : null;
+        await _table.GetAsync(KeyOf(grainId, reminderName)).TranslateErrorsAsync().ConfigureAwait(false) is { } row ? EntryOf(row) : null;
 
     public async Task<string?> UpsertRow(ReminderEntry entry)
     {
         var start = entry.StartAt.Kind == DateTimeKind.Local ? entry.StartAt.ToUniversalTime() : entry.StartAt;
-        return (await _table.SetAsync(KeyOf(entry.GrainId, entry.ReminderName), (start.Ticks, entry.Period.Ticks)).ForOrleansAsync().ConfigureAwait(false)).ToString();
+        return (await _table.SetAsync(KeyOf(entry.GrainId, entry.ReminderName), (start.Ticks, entry.Period.Ticks)).TranslateErrorsAsync().ConfigureAwait(false)).ToString();
     }
 
     public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag) => !string.IsNullOrEmpty(eTag)
-        && await _table.CompareAndRemoveAsync(KeyOf(grainId, reminderName), SiloTables.RevisionOf(eTag)).ForOrleansAsync().ConfigureAwait(false);
+        && await _table.CompareAndRemoveAsync(KeyOf(grainId, reminderName), SiloTables.RevisionOf(eTag)).TranslateErrorsAsync().ConfigureAwait(false);
 
     public async Task TestOnlyClearTable() =>
-        await Task.WhenAll((await CurrentAsync().ConfigureAwait(false)).Select(row => _table.RemoveAsync(row.Key).ForOrleansAsync())).ConfigureAwait(false);
+        await Task.WhenAll((await CurrentAsync().ConfigureAwait(false)).Select(row => _table.RemoveAsync(row.Key).TranslateErrorsAsync())).ConfigureAwait(false);
 
     public ValueTask DisposeAsync() => _table.DisposeAsync();
 
@@ -96,7 +96,7 @@ internal sealed class ReminderTable(IServiceProvider services) : IReminderTable,
 
     private async Task<TableSnapshot<Key, Schedule>> CurrentAsync()
     {
-        await _table.CatchUpAsync().ForOrleansAsync().ConfigureAwait(false);
+        await _table.CatchUpAsync().TranslateErrorsAsync().ConfigureAwait(false);
         return _table.Snapshot();
     }
 }

@@ -52,7 +52,7 @@ internal static class SiloTables
     /// Converts Mosaik exceptions to <c>OrleansException</c>. Orleans cannot serialize Mosaik exceptions, even as inner exceptions, so they
     /// would never reach a remote caller.
     /// </summary>
-    public static async Task<T> ForOrleansAsync<T>(this ValueTask<T> call)
+    public static async Task<T> TranslateErrorsAsync<T>(this ValueTask<T> call)
     {
         try
         {

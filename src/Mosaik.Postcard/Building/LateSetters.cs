@@ -14,12 +14,12 @@ internal sealed class LateSetters : TypeShapeVisitor
     private static readonly LateSetters Instance = new();
 
     public static bool CanSet(IPropertyShape property) =>
-        property.HasGetter && HiddenState.IsStoredIn(property) && (Included(property) is not null || RefillOf(property.PropertyType) is not null);
+        property.HasGetter && HiddenState.IsStoredIn(property) && (FindJsonIncludeProperty(property) is not null || CreateRefillAction(property.PropertyType) is not null);
 
     /// <summary>Creates the setter for a property. The caller must first check <see cref="CanSet"/>.</summary>
     public static Setter<TOwner, T> Of<TOwner, T>(IPropertyShape<TOwner, T> property)
     {
-        if (Included(property) is { } included)
+        if (FindJsonIncludeProperty(property) is { } included)
         {
             return (ref owner, value) =>
             {
@@ -29,7 +29,7 @@ internal sealed class LateSetters : TypeShapeVisitor
             };
         }
 
-        var (getter, refill) = (property.GetGetter(), (Action<T, T>)RefillOf(property.PropertyType)!); // checked by CanSet
+        var (getter, refill) = (property.GetGetter(), (Action<T, T>)CreateRefillAction(property.PropertyType)!); // checked by CanSet
         return (ref owner, value) =>
         {
             var target = getter(ref owner);
@@ -48,10 +48,10 @@ internal sealed class LateSetters : TypeShapeVisitor
         IDictionaryTypeShape<TDictionary, TKey, TValue> dictionaryShape, object? state = null) =>
         dictionaryShape.ConstructionStrategy == CollectionConstructionStrategy.Mutable ? Refill<TDictionary, KeyValuePair<TKey, TValue>>() : null;
 
-    private static PropertyInfo? Included(IPropertyShape property) =>
+    private static PropertyInfo? FindJsonIncludeProperty(IPropertyShape property) =>
         property.MemberInfo is PropertyInfo { SetMethod: not null } info && info.IsDefined(typeof(JsonIncludeAttribute)) ? info : null;
 
-    private static object? RefillOf(ITypeShape shape) => shape is IEnumerableTypeShape or IDictionaryTypeShape ? shape.Accept(Instance) : null;
+    private static object? CreateRefillAction(ITypeShape shape) => shape is IEnumerableTypeShape or IDictionaryTypeShape ? shape.Accept(Instance) : null;
 
     private static Action<TCollection, TCollection>? Refill<TCollection, TElement>()
     {

@@ -213,7 +213,7 @@ internal sealed class MapReader<TKey, TValue>(
             items[i] = new(k, v);
         }
 
-        entries = order == MapOrder.Keys ? CollapseOrdered(items) : CollapseUnordered(items);
+        entries = order == MapOrder.Keys ? DeduplicateOrdered(items) : DeduplicateUnordered(items);
 
         // Canonical input must not contain duplicate keys. For other maps, TryCheckOrder detects duplicates. An order-preserving map skips
         // that check, so test whether deduplication removed any entries.
@@ -234,7 +234,7 @@ internal sealed class MapReader<TKey, TValue>(
         return inOrder;
     }
 
-    private static KeyValuePair<TKey, TValue>[] CollapseUnordered(KeyValuePair<TKey, TValue>[] entries)
+    private static KeyValuePair<TKey, TValue>[] DeduplicateUnordered(KeyValuePair<TKey, TValue>[] entries)
     {
         var map = new Dictionary<TKey, TValue>(entries.Length);
         foreach (var (k, v) in entries)
@@ -242,7 +242,7 @@ internal sealed class MapReader<TKey, TValue>(
         return map.Count == entries.Length ? entries : [.. map];
     }
 
-    private static KeyValuePair<TKey, TValue>[] CollapseOrdered(KeyValuePair<TKey, TValue>[] entries)
+    private static KeyValuePair<TKey, TValue>[] DeduplicateOrdered(KeyValuePair<TKey, TValue>[] entries)
     {
         var comparer = Comparer<TKey>.Default;
         var isAscending = true;

@@ -40,10 +40,10 @@ internal static partial class VarintRuns
     {
         var bytes = Vector256.LoadUnsafe(ref source);
         var before = Vector256.LoadUnsafe(ref Unsafe.Subtract(ref source, 1));
-        var continues = bytes.ExtractMostSignificantBits();
-        var continued = before.ExtractMostSignificantBits();
-        if ((continues & continued) != 0
-            || (canonical && (Vector256.Equals(bytes, Vector256<byte>.Zero).ExtractMostSignificantBits() & continued) != 0))
+        var continuationBits = bytes.ExtractMostSignificantBits();
+        var previousContinuationBits = before.ExtractMostSignificantBits();
+        if ((continuationBits & previousContinuationBits) != 0
+            || (canonical && (Vector256.Equals(bytes, Vector256<byte>.Zero).ExtractMostSignificantBits() & previousContinuationBits) != 0))
         {
             return 0;
         }
@@ -60,7 +60,7 @@ internal static partial class VarintRuns
         lanes = Avx512Vbmi2.Compress(Vector512<ushort>.Zero, ends, lanes);
         StoreWide(lanes.GetLower(), ref destination);
         StoreWide(lanes.GetUpper(), ref Unsafe.Add(ref destination, BlockSize));
-        return BitOperations.PopCount(~continues);
+        return BitOperations.PopCount(~continuationBits);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -118,14 +118,14 @@ internal static partial class VarintRuns
             var before = at == 0
                 ? Vector128.Shuffle(bytes, Vector128.Create((byte)16, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14))
                 : Vector128.LoadUnsafe(ref source, at - 1);
-            var continues = bytes.ExtractMostSignificantBits();
-            var continued = before.ExtractMostSignificantBits();
-            if ((continues & continued) != 0
-                || (canonical && (Vector128.Equals(bytes, Vector128<byte>.Zero).ExtractMostSignificantBits() & continued) != 0))
+            var continuationBits = bytes.ExtractMostSignificantBits();
+            var previousContinuationBits = before.ExtractMostSignificantBits();
+            if ((continuationBits & previousContinuationBits) != 0
+                || (canonical && (Vector128.Equals(bytes, Vector128<byte>.Zero).ExtractMostSignificantBits() & previousContinuationBits) != 0))
                 break;
 
             var last = Widen(bytes);
-            if ((continues | continued) == 0)
+            if ((continuationBits | previousContinuationBits) == 0)
             {
                 last = ZigzagDecode<T>(last);
                 Store(last.GetLower(), ref Unsafe.Add(ref destination, count));
@@ -140,8 +140,8 @@ internal static partial class VarintRuns
                 Vector256.GreaterThan(low.AsInt16(), Vector256.Create((short)0x7F)).AsUInt16(),
                 (last << 7) | (low & Vector256.Create((ushort)0x7F)),
                 last));
-            var first = ~continues & 0xFF;
-            var second = (~continues >> 8) & 0xFF;
+            var first = ~continuationBits & 0xFF;
+            var second = (~continuationBits >> 8) & 0xFF;
             Store(Shuffle(lanes.GetLower(), GatherPatterns, first).AsUInt16(), ref Unsafe.Add(ref destination, count));
             count += (uint)BitOperations.PopCount(first);
             Store(Shuffle(lanes.GetUpper(), GatherPatterns, second).AsUInt16(), ref Unsafe.Add(ref destination, count));

@@ -12,7 +12,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
     // The maximum number of member comparisons. Even the largest legitimate layouts stay far below this limit.
     private const int MaxWork = 1 << 18;
 
-    private const string Migrate = "or move the data to a new name.";
+    private const string MigrationAdvice = "or move the data to a new name.";
 
     private readonly Queue<Pair> _pending = new();
     private readonly HashSet<(int, int, LayoutUse, bool)> _seen = [];
@@ -31,7 +31,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
             var (mine, theirs) = (own.Nodes[pair.Own], other.Nodes[pair.Other]);
             work += 1 + mine.Members.Length + theirs.Members.Length;
             if (work > MaxWork)
-                return $"The types are too complex to compare. Restore the previous types, {Migrate}";
+                return $"The types are too complex to compare. Restore the previous types, {MigrationAdvice}";
             if (Compare(pair, mine, theirs) is { } conflict)
                 return conflict;
         }
@@ -84,9 +84,9 @@ internal sealed class LayoutCheck(Layout own, Layout other)
 
     private string DescribeTypeChange(Pair pair) =>
         $"The type of {pair.Path} is {LayoutText.NameOf(own, pair.Own)} in this release and {LayoutText.NameOf(other, pair.Other)} in the other. "
-        + (pair.Use == LayoutUse.Key ? KeyFix : $"Restore the type and append a new nullable member for the new one, {Migrate}");
+        + (pair.Use == LayoutUse.Key ? KeyAdvice : $"Restore the type and append a new nullable member for the new one, {MigrationAdvice}");
 
-    private static string KeyFix => $"A key is compared by its bytes, so only its names may change. Restore the type, {Migrate}";
+    private static string KeyAdvice => $"A key is compared by its bytes, so only its names may change. Restore the type, {MigrationAdvice}";
 
     private string? CompareRecords(Pair pair, LayoutNode mine, LayoutNode theirs)
     {
@@ -110,7 +110,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
                 && (member.Default is null || known.Default is null || !member.Default.AsSpan().SequenceEqual(known.Default)))
             {
                 return $"The default of {mine.Name}.{member.Name} differs between the releases, or a required member follows it. Values that "
-                    + $"were written without this member would change their meaning. Restore the default, {Migrate}";
+                    + $"were written without this member would change their meaning. Restore the default, {MigrationAdvice}";
             }
 
             Visit(new Pair(member.Type, known.Type, pair.Use, IsOutermost: false, $"{mine.Name}.{member.Name}"));
@@ -121,11 +121,11 @@ internal sealed class LayoutCheck(Layout own, Layout other)
         var isOwn = mine.Members.Length > shared;
         var extra = (isOwn ? mine : theirs).Members[shared..];
         if (pair.Use == LayoutUse.Key)
-            return $"{DescribeExtra(extra[0])} {KeyFix}";
+            return $"{DescribeExtra(extra[0])} {KeyAdvice}";
         if (!pair.IsOutermost)
         {
             return $"{DescribeExtra(extra[0])} {mine.Name} is nested in {pair.Path}, and only the outermost record can gain or lose members. "
-                + $"Restore {mine.Name} and append the member to the outermost record, {Migrate}";
+                + $"Restore {mine.Name} and append the member to the outermost record, {MigrationAdvice}";
         }
 
         // Report the last extra member that has no default. Earlier members may be valid themselves: a default is recorded only if no
@@ -133,7 +133,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
         if ((pair.Use == LayoutUse.Message && !isOwn) || extra.LastOrDefault(static member => member.Default is null) is not { } required)
             return null;
         return $"{DescribeExtra(required)} It is neither nullable nor has a constant default, so the release that has it could not read the other's values. "
-            + (isOwn ? $"Make it nullable or give it a constant default, {Migrate}" : $"Keep the member, {Migrate}");
+            + (isOwn ? $"Make it nullable or give it a constant default, {MigrationAdvice}" : $"Keep the member, {MigrationAdvice}");
 
         string DescribeExtra(LayoutMember member) => $"{mine.Name}.{member.Name} exists only in {(isOwn ? "this" : "the other")} release.";
     }
@@ -148,14 +148,14 @@ internal sealed class LayoutCheck(Layout own, Layout other)
             : "";
         return FormattableString.Invariant(
             $"{mine.Name}.{mine.Members[ownIndex].Name} is member {ownIndex + 1} in this release and member {otherIndex + 1} in the other{cause}. ")
-            + $"Members are encoded by position, so values would be misread. Restore the order and add members only at the end, {Migrate}";
+            + $"Members are encoded by position, so values would be misread. Restore the order and add members only at the end, {MigrationAdvice}";
     }
 
     private static string DescribeReuse(LayoutNode mine, LayoutMember member, LayoutMember known)
     {
         var (removed, added) = member.IsRemoved ? (member, known) : (known, member);
         return $"{mine.Name}.{added.Name} takes the place of {removed.Name}, which was removed but may still be stored, and would get its values. "
-            + $"Declare {removed.Name} again and add {added.Name} after it, {Migrate}";
+            + $"Declare {removed.Name} again and add {added.Name} after it, {MigrationAdvice}";
     }
 
     private string? CompareTagged(Pair pair, LayoutNode mine, LayoutNode theirs)
@@ -171,7 +171,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
             if (!keptNames.Contains(member.Name) && tags.TryGetValue(member.Name, out var tag))
             {
                 return $"{mine.Name}.{member.Name} has the number {LayoutText.Number(member.Tag)} in this release and {LayoutText.Number(tag)} in "
-                    + $"the other, so values would be misread. Restore the number and give new members unused numbers, {Migrate}";
+                    + $"the other, so values would be misread. Restore the number and give new members unused numbers, {MigrationAdvice}";
             }
 
             if (known[member.Tag].FirstOrDefault() is not { } same)
@@ -186,9 +186,9 @@ internal sealed class LayoutCheck(Layout own, Layout other)
             return null;
         var ownTags = mine.Members.Select(static member => member.Tag).ToHashSet();
         return mine.Members.FirstOrDefault(member => !known.Contains(member.Tag)) is { } added
-            ? $"{mine.Name}.{added.Name} exists only in this release. {KeyFix}"
+            ? $"{mine.Name}.{added.Name} exists only in this release. {KeyAdvice}"
             : theirs.Members.FirstOrDefault(member => !ownTags.Contains(member.Tag)) is { } removed
-            ? $"{mine.Name}.{removed.Name} exists only in the other release. {KeyFix}"
+            ? $"{mine.Name}.{removed.Name} exists only in the other release. {KeyAdvice}"
             : null;
     }
 

@@ -39,21 +39,21 @@ internal sealed class Bbr : CongestionController
     private const int HeavyLossDatagrams = 8;
     private const double HeavyLossShare = 0.1;
     private const double HeavyLossFactor = 0.7;
-    private static readonly TimeSpan RoundTripLifetime = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MinRttLifetime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan RoundTripProbeTime = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan LongestBurst = TimeSpan.FromMilliseconds(100);
 
     private readonly DeliveryRate _rate;
     private readonly RecentMaximum _bandwidth = new(FilterRounds);      // bytes per tick
     private readonly RecentMaximum _burstBytes = new(FilterRounds);
-    private (TimeSpan Shortest, TimeSpan SeenAt)? _roundTrip;
+    private (TimeSpan Shortest, TimeSpan SeenAt)? _minRtt;
     private (long Number, long Delivered, long Lost) _round;
     private (TimeSpan Start, long Bytes) _burst;
     private (double Bandwidth, int Rounds) _plateau;
     private (int Phase, TimeSpan Start) _cycle;
     private (TimeSpan? End, long Round, long WindowBefore) _probe;
     private bool _isPathFull;
-    private long _ceiling = long.MaxValue;
+    private long _windowLimit = long.MaxValue;
 
     public Bbr(int maxDatagramSize = 1200)
         : base(maxDatagramSize) => Rate = _rate = new DeliveryRate();
@@ -64,9 +64,9 @@ internal sealed class Bbr : CongestionController
     public double BytesPerSecond => _bandwidth.Value * TimeSpan.TicksPerSecond;
 
     /// <summary>The minimum RTT, raised to the timer granularity if necessary, because the window must last until the next timer tick.</summary>
-    private TimeSpan RoundTrip => _roundTrip is { Shortest: var shortest } && shortest > Pacer.MinPacedRtt ? shortest : Pacer.MinPacedRtt;
+    private TimeSpan MinRtt => _minRtt is { Shortest: var shortest } && shortest > Pacer.MinPacedRtt ? shortest : Pacer.MinPacedRtt;
 
-    private long BandwidthDelayProduct => (long)(_bandwidth.Value * RoundTrip.Ticks);
+    private long BandwidthDelayProduct => (long)(_bandwidth.Value * MinRtt.Ticks);
 
     private long SmallestWindow => (long)SmallestWindowDatagrams * MaxDatagramSize;
 
@@ -82,21 +82,21 @@ internal sealed class Bbr : CongestionController
     /// <inheritdoc/>
     public override void OnAcknowledged(TimeSpan now, TimeSpan newestTimeSent, long bytes, TimeSpan smoothedRtt, TimeSpan? sample = null)
     {
-        var isStale = now - _roundTrip?.SeenAt > RoundTripLifetime;
-        if (sample is { } rtt && (isStale || !(rtt > _roundTrip?.Shortest)))
-            _roundTrip = (rtt, now);
+        var isStale = now - _minRtt?.SeenAt > MinRttLifetime;
+        if (sample is { } rtt && (isStale || !(rtt > _minRtt?.Shortest)))
+            _minRtt = (rtt, now);
         if (_rate.TrySample(now, newestTimeSent, bytes, out var delivery))
             OnDelivery(delivery);
-        if (_roundTrip is null)
+        if (_minRtt is null)
             return;
         MeasureBurst(now, bytes);
         if (isStale && sample is not null && Phase != BbrPhase.ProbeRoundTrip)
             (Phase, _probe) = (BbrPhase.ProbeRoundTrip, (null, 0, Window));
         Advance(now);
         SetWindow(bytes);
-        var rate = Math.Max(PacingGain * PacingMargin * _bandwidth.Value, (double)SmallestWindow / RoundTrip.Ticks);
+        var rate = Math.Max(PacingGain * PacingMargin * _bandwidth.Value, (double)SmallestWindow / MinRtt.Ticks);
         // Until the path has been saturated once, a low rate only means that the sender was application-limited.
-        PacingRate = _isPathFull ? rate : Math.Max(rate, PacingRate > 0 ? PacingRate : StartupGain * Window / RoundTrip.Ticks);
+        PacingRate = _isPathFull ? rate : Math.Max(rate, PacingRate > 0 ? PacingRate : StartupGain * Window / MinRtt.Ticks);
     }
 
     /// <inheritdoc/>
@@ -115,7 +115,7 @@ internal sealed class Bbr : CongestionController
         if (endsRound)
             EndRound();
         // Ignore intervals below the minimum RTT: compressed ACKs overestimate the delivery rate.
-        if (delivery.Interval > TimeSpan.Zero && delivery.Interval >= _roundTrip?.Shortest)
+        if (delivery.Interval > TimeSpan.Zero && delivery.Interval >= _minRtt?.Shortest)
         {
             var rate = (double)delivery.Bytes / delivery.Interval.Ticks;
             if (!delivery.IsAppLimited || rate > _bandwidth.Value)
@@ -133,7 +133,7 @@ internal sealed class Bbr : CongestionController
         if (_round.Lost >= (long)HeavyLossDatagrams * MaxDatagramSize && _round.Lost > HeavyLossShare * (delivered + _round.Lost))
         {
             // The bytes delivered in one round trip equal the capacity of the path plus its queue.
-            _ceiling = Math.Max(delivered, (long)(Math.Min(Window, _ceiling) * HeavyLossFactor));
+            _windowLimit = Math.Max(delivered, (long)(Math.Min(Window, _windowLimit) * HeavyLossFactor));
             _isPathFull = true;
             CongestionEvents++;
         }
@@ -155,7 +155,7 @@ internal sealed class Bbr : CongestionController
 
     private void Advance(TimeSpan now)
     {
-        var isPhaseOver = now - _cycle.Start > RoundTrip;
+        var isPhaseOver = now - _cycle.Start > MinRtt;
         var isQueueEmpty = BytesInFlight <= Math.Max(BandwidthDelayProduct, SmallestWindow);
         switch (Phase)
         {
@@ -167,8 +167,8 @@ internal sealed class Bbr : CongestionController
                 break;
             case BbrPhase.ProbeBandwidth when isPhaseOver || (_cycle.Phase == 1 && isQueueEmpty):
                 _cycle = ((_cycle.Phase + 1) % CyclePhases, now);
-                if (_cycle.Phase == 0 && Window >= _ceiling)
-                    _ceiling = (long)(_ceiling * ProbeGain);
+                if (_cycle.Phase == 0 && Window >= _windowLimit)
+                    _windowLimit = (long)(_windowLimit * ProbeGain);
                 break;
             case BbrPhase.ProbeRoundTrip:
                 ProbeRoundTrip(now);
@@ -187,7 +187,7 @@ internal sealed class Bbr : CongestionController
             (_probe.End, _probe.Round) = (now + RoundTripProbeTime, _round.Number);
         if (!(now >= _probe.End) || _round.Number == _probe.Round)
             return;
-        _roundTrip = (_roundTrip.GetValueOrDefault().Shortest, now);
+        _minRtt = (_minRtt.GetValueOrDefault().Shortest, now);
         Window = Math.Max(Window, _probe.WindowBefore);
         if (_isPathFull)
             BeginCycle(now);
@@ -204,6 +204,6 @@ internal sealed class Bbr : CongestionController
             Window = Math.Min(Window + acknowledged, target);
         else if (Window < target)
             Window += acknowledged;
-        Window = Math.Max(SmallestWindow, Math.Min(Window, Phase == BbrPhase.ProbeRoundTrip ? BandwidthDelayProduct / 2 : _ceiling));
+        Window = Math.Max(SmallestWindow, Math.Min(Window, Phase == BbrPhase.ProbeRoundTrip ? BandwidthDelayProduct / 2 : _windowLimit));
     }
 }

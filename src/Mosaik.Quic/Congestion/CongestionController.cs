@@ -69,7 +69,7 @@ internal abstract class CongestionController
     protected TimeSpan LastSent { get; private set; }
 
     /// <summary>Whether the window has been fully used since this flag was last cleared.</summary>
-    protected bool WasUsed { get; set; }
+    protected bool WasFullyUsed { get; set; }
 
     /// <summary>Records a sent packet that counts toward the bytes in flight.</summary>
     public void OnPacketSent(TimeSpan now, int size)
@@ -80,7 +80,7 @@ internal abstract class CongestionController
         BytesInFlight += size;
         BytesSent += size;
         LastSent = now;
-        WasUsed |= IsSlowStart
+        WasFullyUsed |= IsSlowStart
             ? BytesInFlight >= Window / 2
             : BytesInFlight + (long)UnusedDatagramsAllowed * MaxDatagramSize >= Window;
     }

@@ -24,14 +24,14 @@ internal abstract class LossBasedController(int maxDatagramSize) : CongestionCon
         {
             // A packet sent after the round began is acknowledged: a round trip has passed.
             _roundStart = LastSent;
-            _usedLastRound = WasUsed;
-            WasUsed = false;
+            _usedLastRound = WasFullyUsed;
+            WasFullyUsed = false;
             _firstSlowStart.OnRound();
         }
         var isFirstSlowStart = SlowStartThreshold == long.MaxValue;
         if (isFirstSlowStart && sample is { } rtt)
             _firstSlowStart.OnSample(rtt);
-        if (!WasUsed && !_usedLastRound)
+        if (!WasFullyUsed && !_usedLastRound)
         {
             OnUnusedWindow(now);
             return;

@@ -14,7 +14,7 @@ internal sealed class NumberedPath(
     uint id, LevelState application, LossDetector loss, ConnectionIds ids, PathSet addresses, PathMtuController mtu, DatagramBuilder builder)
 {
     private ulong _suspectFrom;     // the lowest packet number whose ACK clears the suspicion
-    private (ulong Generation, ulong From) _keys;
+    private (ulong Generation, ulong From) _keyPhaseStart;
 
     /// <summary>The path id. The handshake uses path 0.</summary>
     public uint Id { get; } = id;
@@ -64,9 +64,9 @@ internal sealed class NumberedPath(
             SuspectSince = null;
         // Detect when the peer acknowledges a packet that used the new keys. The send path does not record the first such packet, to stay
         // fast. Use the next packet number instead: all packets from that number on use the new keys.
-        if (_keys.Generation != keys.WriteGeneration)
-            _keys = (keys.WriteGeneration, Application.Space.NextPacketNumber);
-        else if (largest >= _keys.From)
+        if (_keyPhaseStart.Generation != keys.WriteGeneration)
+            _keyPhaseStart = (keys.WriteGeneration, Application.Space.NextPacketNumber);
+        else if (largest >= _keyPhaseStart.From)
             keys.OnWritePhaseAcknowledged();
     }
 }

@@ -9,9 +9,9 @@ namespace Mosaik.Quic.Connection;
 internal sealed partial class QuicConnectionCore
 {
     /// <summary>The application error code for a peer that resets streams too fast.</summary>
-    private const ulong ChurnCloseCode = 400;
+    private const ulong RapidResetCloseCode = 400;
 
-    private ResetChurn _resetChurn;
+    private RapidResetDetector _rapidResets;
 
     /// <summary>Returns false if the packet closed the connection.</summary>
     private bool ProcessFrames(ref IncomingPacket packet)
@@ -98,8 +98,8 @@ internal sealed partial class QuicConnectionCore
         {
             case FrameType.ResetStream:
                 var error = _streams.OnResetStream(frame.StreamId, frame.ErrorCode, frame.FinalSize);
-                if (_resetChurn.IsTooFast(now, _streams.EarlyResets))
-                    Close(now, ChurnCloseCode, "streams are reset too fast");
+                if (_rapidResets.IsTooFast(now, _streams.EarlyResets))
+                    Close(now, RapidResetCloseCode, "streams are reset too fast");
                 return error;
             case FrameType.StopSending:
                 return _streams.OnStopSending(frame.StreamId, frame.ErrorCode);

@@ -91,7 +91,7 @@ internal sealed partial class QuicConnectionCore
     {
         var result = _streams.Read(id, destination);
         // Notify the endpoint only if the read created work. Otherwise each small message would cost an extra event loop iteration.
-        if (IsOpen && (result.Status != StreamStatus.Open || _streams.HasPendingFrames || Hooks.BufferedBytes > MaxStaleBytes))
+        if (IsOpen && (result.Status != StreamStatus.Open || _streams.HasPendingFrames || Bookkeeping.BufferedBytes > MaxStaleBytes))
             SignalWork();
         CheckInvariants();
         return result;

@@ -82,8 +82,8 @@ internal sealed partial class QuicConnectionCore
         var pacing = path.Pacer.Budget(now, _loss.Rtt.Smoothed, _loss.Congestion.Window, segment, _loss.Congestion.PacingRate);
         _blockedByPacer = false;
         _blockedByAmplification = false;
-        _loss.IsMarking = pacing >= segment && ShouldMarkEcn(segment);
-        var ecn = _loss.IsMarking ? Ecn.Ect0 : Ecn.NotEct;
+        _loss.IsEcnMarking = pacing >= segment && ShouldMarkEcn(segment);
+        var ecn = _loss.IsEcnMarking ? Ecn.Ect0 : Ecn.NotEct;
         // ACK-only packets are not paced and do not consume the pacing budget (RFC 9002 §7.7).
         var before = _loss.Congestion.BytesSent;
         var length = 0;
@@ -114,7 +114,7 @@ internal sealed partial class QuicConnectionCore
             if (written < segment)
                 break;
         }
-        _loss.IsMarking = false;
+        _loss.IsEcnMarking = false;
         // This also rearms the probe timer if the path has been validated in the meantime.
         _loss.SetAmplificationLimited(now, _paths.IsAmplificationLimited);
         transmit = default;

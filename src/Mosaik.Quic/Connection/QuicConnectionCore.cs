@@ -122,7 +122,7 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     private bool IsAlive => State is ConnectionState.Handshaking or ConnectionState.Open;
 
     /// <summary>The endpoint's bookkeeping for this connection.</summary>
-    internal EndpointHooks Hooks;
+    internal EndpointBookkeeping Bookkeeping;
 
     /// <summary>Connects to the peer that owns <paramref name="peerKey"/>, or to an address discovery server if the key is empty.</summary>
     public static QuicConnectionCore Connect(

@@ -105,11 +105,11 @@ public static class Ed25519Strict
         }
         if (Ed25519.ValidatePublicKeyFullExport(publicKey) is not { } point)
             return null;
-        var made = new CheckedKey(publicKey, point);
+        var checkedKey = new CheckedKey(publicKey, point);
         // Insert the new key first in its set and evict the older entry.
         Cache[set + 1] = Cache[set];
-        Cache[set] = made;
-        return made;
+        Cache[set] = checkedKey;
+        return checkedKey;
     }
 
     /// <summary>A key whose point was found to be canonical and of prime order.</summary>

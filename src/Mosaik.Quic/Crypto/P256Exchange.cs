@@ -16,7 +16,7 @@ internal sealed class P256Exchange : KeyExchange
     private const byte UncompressedPoint = 4;
 
     // A random private key is out of range with probability 2^-32, so 16 failed attempts mean that the random source is broken.
-    private const int MaxDraws = 16;
+    private const int MaxAttempts = 16;
 
     private static readonly BigInteger Prime =
         Parse("0ffffffff00000001000000000000000000000000ffffffffffffffffffffffff");
@@ -46,7 +46,7 @@ internal sealed class P256Exchange : KeyExchange
         var privateKey = new byte[CoordinateLength];
         try
         {
-            for (var draw = 0; draw < MaxDraws; draw++)
+            for (var attempt = 0; attempt < MaxAttempts; attempt++)
             {
                 random.Fill(privateKey);
                 var number = ToInteger(privateKey);

@@ -31,13 +31,13 @@ internal static class RetryIntegrityTag
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(
             originalDestination.Length, MaxConnectionIdLength, nameof(originalDestination));
-        var pseudo = new byte[1 + originalDestination.Length + retryWithoutTag.Length];
-        pseudo[0] = (byte)originalDestination.Length;
-        originalDestination.CopyTo(pseudo.AsSpan(1));
-        retryWithoutTag.CopyTo(pseudo.AsSpan(1 + originalDestination.Length));
+        var pseudoPacket = new byte[1 + originalDestination.Length + retryWithoutTag.Length];
+        pseudoPacket[0] = (byte)originalDestination.Length;
+        originalDestination.CopyTo(pseudoPacket.AsSpan(1));
+        retryWithoutTag.CopyTo(pseudoPacket.AsSpan(1 + originalDestination.Length));
         // Retry packets are rare, so creating a cipher object per packet is acceptable.
         using var aes = new AesGcm(Key, Length);
-        aes.Encrypt(Nonce, default, default, tag[..Length], pseudo);
+        aes.Encrypt(Nonce, default, default, tag[..Length], pseudoPacket);
     }
 
     /// <summary>Returns whether the integrity tag at the end of a Retry packet is valid.</summary>

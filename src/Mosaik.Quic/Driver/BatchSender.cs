@@ -5,7 +5,7 @@ using Mosaik.Quic.Turns;
 
 namespace Mosaik.Quic.Driver;
 
-/// <summary>Polls the connections for datagrams and writes them to the sockets. The caller must hold the <see cref="TurnGate"/>.</summary>
+/// <summary>Polls the connections for datagrams and writes them to the sockets. The caller must hold the <see cref="DriverLock"/>.</summary>
 /// <param name="core">The connections.</param>
 /// <param name="sockets">The sockets.</param>
 /// <param name="isKeyLogging">
@@ -69,7 +69,7 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
             {
                 case DatagramSendResult.WouldBlock:
                     (_blocked, _blockedOffset, _isBlocked) = (transmit, offset, true);
-                    _retryAt = now + TurnPolicy.SendRetry;
+                    _retryAt = now + SendSchedulingPolicy.SendRetryDelay;
                     return false;
                 case DatagramSendResult.TooLarge
                     when !core.OnDatagramsRefused(now, transmit.SegmentSize) && now >= _nextTooLargeMessage:

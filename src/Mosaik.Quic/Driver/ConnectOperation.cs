@@ -27,16 +27,16 @@ internal sealed class ConnectOperation(
         }
         _connection.Connecting = this;
         BeginWaiting();
-        Driver.Turns.Request();
+        Driver.EventLoop.RequestTurn();
     }
 
     /// <summary>On cancellation, closes the connection so that the peer releases its half-open state.</summary>
-    protected override void Withdraw()
+    protected override void RemoveFromWaitQueue()
     {
         if (_connection is null)
             return;
         _connection.Connecting = null;
         _connection.Core.Close(Driver.Now, 0, "");
-        Driver.Turns.Request();
+        Driver.EventLoop.RequestTurn();
     }
 }

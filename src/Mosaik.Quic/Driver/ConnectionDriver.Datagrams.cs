@@ -11,14 +11,14 @@ internal sealed partial class ConnectionDriver
 
     public bool TrySendDatagram(ReadOnlySpan<byte> datagram)
     {
-        Driver.Turns.Enter();
+        Driver.EventLoop.Enter();
         try
         {
             return Core.TrySendDatagram(datagram);
         }
         finally
         {
-            Driver.Turns.LeaveAfterWrite(datagram.Length);
+            Driver.EventLoop.LeaveAfterWrite(datagram.Length);
         }
     }
 
@@ -33,14 +33,14 @@ internal sealed partial class ConnectionDriver
 
     private T ReadLocked<T>(Func<Connection.QuicConnectionCore, T> read)
     {
-        Driver.Turns.Enter();
+        Driver.EventLoop.Enter();
         try
         {
             return read(Core);
         }
         finally
         {
-            Driver.Turns.Leave();
+            Driver.EventLoop.Leave();
         }
     }
 
@@ -65,6 +65,6 @@ internal sealed partial class ConnectionDriver
                 (connection._readingDatagrams ??= new OperationQueue<byte[]>()).Add(this);
         }
 
-        protected override void Withdraw() => connection._readingDatagrams!.Remove(this);   // created when this operation was queued
+        protected override void RemoveFromWaitQueue() => connection._readingDatagrams!.Remove(this);   // created when this operation was queued
     }
 }

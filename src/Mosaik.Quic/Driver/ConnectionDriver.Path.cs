@@ -6,9 +6,9 @@ namespace Mosaik.Quic.Driver;
 // Path operations: migration, detection of an unresponsive path, and address discovery.
 internal sealed partial class ConnectionDriver
 {
-    private readonly List<SilenceOperation> _waitingForSilence = [];
+    private readonly List<WaitUnresponsiveOperation> _unresponsiveWaiters = [];
     private MigrateOperation? _migration;
-    private ObserveOperation? _observing;
+    private WaitObservedAddressOperation? _observedAddressWaiter;
     private int _unansweredProbes;
 
     public int UnansweredProbes => Volatile.Read(ref _unansweredProbes);
@@ -27,12 +27,12 @@ internal sealed partial class ConnectionDriver
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(unansweredProbes);
         return cancellationToken.IsCancellationRequested
             ? ValueTask.FromCanceled(cancellationToken)
-            : Driver.StartUntyped(new SilenceOperation(this, unansweredProbes), cancellationToken);
+            : Driver.StartUntyped(new WaitUnresponsiveOperation(this, unansweredProbes), cancellationToken);
     }
 
     /// <summary>Waits for the first report from an address discovery server. Supports only one caller.</summary>
     public ValueTask<AddressReport> WaitObservedAsync(CancellationToken cancellationToken) =>
-        Driver.Start(new ObserveOperation(this), cancellationToken);
+        Driver.Start(new WaitObservedAddressOperation(this), cancellationToken);
 
     private void OnMigrationEnded()
     {
@@ -51,8 +51,8 @@ internal sealed partial class ConnectionDriver
     private void OnUnanswered()
     {
         PublishPath();
-        for (var i = _waitingForSilence.Count - 1; i >= 0; i--)
-            _waitingForSilence[i].CompleteIfReady();
+        for (var i = _unresponsiveWaiters.Count - 1; i >= 0; i--)
+            _unresponsiveWaiters[i].CompleteIfReady();
     }
 
     private void PublishPath()
@@ -68,11 +68,11 @@ internal sealed partial class ConnectionDriver
     {
         _migration?.SetException(error);
         _migration = null;
-        _observing?.SetException(error);
-        _observing = null;
-        foreach (var operation in _waitingForSilence)
+        _observedAddressWaiter?.SetException(error);
+        _observedAddressWaiter = null;
+        foreach (var operation in _unresponsiveWaiters)
             operation.SetException(error);
-        _waitingForSilence.Clear();
+        _unresponsiveWaiters.Clear();
     }
 
     private sealed class MigrateOperation(ConnectionDriver connection, IPEndPoint remote) : DriverOperation<bool>(connection.Driver)
@@ -101,25 +101,25 @@ internal sealed partial class ConnectionDriver
             connection._migration = this;
             connection.Core.TryMigrate(Driver.Now, _to);
             if (connection.Core.IsMigrating)
-                Driver.Turns.Request();
+                Driver.EventLoop.RequestTurn();
             else
                 Finish();
         }
 
-        protected override void Withdraw()
+        protected override void RemoveFromWaitQueue()
         {
             connection._migration = null;
             connection.Core.CancelMigration();
         }
     }
 
-    private sealed class ObserveOperation(ConnectionDriver connection) : DriverOperation<AddressReport>(connection.Driver)
+    private sealed class WaitObservedAddressOperation(ConnectionDriver connection) : DriverOperation<AddressReport>(connection.Driver)
     {
         public void CompleteIfReady()
         {
             if (connection.Core.ObservedAddress is not { } observed)
                 return;
-            connection._observing = null;
+            connection._observedAddressWaiter = null;
             SetResult(new AddressReport(observed, connection.Core.PeerCertificates));
         }
 
@@ -131,21 +131,21 @@ internal sealed partial class ConnectionDriver
                 return;
             }
 
-            connection._observing = this;
+            connection._observedAddressWaiter = this;
             CompleteIfReady();
         }
 
-        protected override void Withdraw() => connection._observing = null;
+        protected override void RemoveFromWaitQueue() => connection._observedAddressWaiter = null;
     }
 
-    private sealed class SilenceOperation(ConnectionDriver connection, int unansweredProbes)
+    private sealed class WaitUnresponsiveOperation(ConnectionDriver connection, int unansweredProbes)
         : DriverOperation<bool>(connection.Driver)
     {
         public void CompleteIfReady()
         {
             if (connection.Core.UnansweredProbes < unansweredProbes)
                 return;
-            connection._waitingForSilence.Remove(this);
+            connection._unresponsiveWaiters.Remove(this);
             SetResult(true);
         }
 
@@ -157,10 +157,10 @@ internal sealed partial class ConnectionDriver
                 return;
             }
 
-            connection._waitingForSilence.Add(this);
+            connection._unresponsiveWaiters.Add(this);
             CompleteIfReady();
         }
 
-        protected override void Withdraw() => connection._waitingForSilence.Remove(this);
+        protected override void RemoveFromWaitQueue() => connection._unresponsiveWaiters.Remove(this);
     }
 }

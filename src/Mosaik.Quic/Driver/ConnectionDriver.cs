@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Connects a <see cref="QuicConnection"/> to its protocol state machine and tracks its pending operations. The <see cref="TurnGate"/>
+/// Connects a <see cref="QuicConnection"/> to its protocol state machine and tracks its pending operations. The <see cref="DriverLock"/>
 /// protects all state, except values that are published for lock-free reads.
 /// </summary>
 internal sealed partial class ConnectionDriver : IConnectionListener
@@ -85,7 +85,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         return Driver.Start(new AcceptOperation(this, direction), cancellationToken);
     }
 
-    public void AllowStreams(QuicStreamDirection direction, int count) => Driver.Turns.Run(
+    public void AllowStreams(QuicStreamDirection direction, int count) => Driver.EventLoop.Run(
         static state => state.Core.AllowStreams(state.IsBidirectional, (ulong)state.Count),
         (Core, IsBidirectional: direction == QuicStreamDirection.Bidirectional, Count: count));
 
@@ -98,7 +98,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     public void Abort(ulong code, string reason)
     {
         ValidateCloseArguments(code, reason);
-        Driver.Turns.Run(
+        Driver.EventLoop.Run(
             static state => state.Self.Core.Close(state.Self.Driver.Now, state.Code, state.Reason),
             (Self: this, Code: code, Reason: reason));
     }
@@ -108,14 +108,14 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         if (label.Length is 0 or > 249)
             throw new ArgumentException("The label must be 1 to 249 bytes long.", nameof(label));
         bool exported;
-        Driver.Turns.Enter();
+        Driver.EventLoop.Enter();
         try
         {
             exported = Core.ExportKeyingMaterial(label, context, output);
         }
         finally
         {
-            Driver.Turns.Leave();
+            Driver.EventLoop.Leave();
         }
         if (!exported)
             throw new ArgumentException("A secret of this length cannot be exported.", nameof(output));
@@ -142,7 +142,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
                 OnPathChanged();
                 break;
             case ConnectionEventKind.AddressObserved:
-                _observing?.CompleteIfReady();
+                _observedAddressWaiter?.CompleteIfReady();
                 break;
             case ConnectionEventKind.Unanswered:
                 OnUnanswered();
@@ -334,7 +334,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
                 Waiters.Add(this);
         }
 
-        protected override void Withdraw() => Waiters.Remove(this);
+        protected override void RemoveFromWaitQueue() => Waiters.Remove(this);
     }
 
     private sealed class AcceptOperation(ConnectionDriver connection, QuicStreamDirection direction)
@@ -359,7 +359,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
             }
         }
 
-        protected override void Withdraw() => Queues.Accepting.Remove(this);
+        protected override void RemoveFromWaitQueue() => Queues.Accepting.Remove(this);
     }
 
     private sealed class CloseOperation(ConnectionDriver connection, ulong code, string reason)
@@ -375,9 +375,9 @@ internal sealed partial class ConnectionDriver : IConnectionListener
             connection._closing.Add(this);
             connection.Core.Close(Driver.Now, code, reason);
             Driver.Connections.AddPendingClose(connection);
-            Driver.Turns.Request();
+            Driver.EventLoop.RequestTurn();
         }
 
-        protected override void Withdraw() => connection._closing.Remove(this);
+        protected override void RemoveFromWaitQueue() => connection._closing.Remove(this);
     }
 }

@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Driver;
 /// the source of the caller's task.
 /// </summary>
 /// <remarks>
-/// The <see cref="TurnGate"/> protects all state except the cancellation token. To start an operation, post it to the event loop, or call
+/// The <see cref="DriverLock"/> protects all state except the cancellation token. To start an operation, post it to the event loop, or call
 /// <see cref="BeginWaiting"/> if the lock is already held. The operation completes exactly once, through <see cref="SetResult"/> or
 /// <see cref="SetException"/>, and can be reused after its result is fetched. Cancellation is also posted to the event loop, so it never
 /// races with a running operation. Cancelling a completed operation has no effect.
@@ -43,7 +43,7 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
     {
         IsWaiting = false;
         _isPendingReader = true;
-        driver.Turns.OnReaderNotified();
+        driver.EventLoop.OnReaderNotified();
         SucceedCollected(result);
     }
 
@@ -57,23 +57,23 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
     protected abstract void Attempt();
 
     /// <summary>Removes the cancelled operation from its wait queue.</summary>
-    protected abstract void Withdraw();
+    protected abstract void RemoveFromWaitQueue();
 
-    protected override void TryCancel(CancellationToken token) => driver.Turns.Post(new Cancellation(this, token));
+    protected override void TryCancel(CancellationToken token) => driver.EventLoop.Post(new Cancellation(this, token));
 
     protected override void OnReleased()
     {
         if (!_isPendingReader)
             return;
         _isPendingReader = false;
-        driver.Turns.OnReaderResumed();
+        driver.EventLoop.OnReaderResumed();
     }
 
     private void Cancel(CancellationToken token)
     {
         if (!IsWaiting || Token != token)
             return;
-        Withdraw();
+        RemoveFromWaitQueue();
         SetException(new OperationCanceledException(token));
     }
 

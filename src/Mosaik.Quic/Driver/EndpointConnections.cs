@@ -6,17 +6,17 @@ using Mosaik.Quic.Wire;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Tracks an endpoint's connections, its accept queue and its pending close operations. The caller must hold the <see cref="TurnGate"/>.
+/// Tracks an endpoint's connections, its accept queue and its pending close operations. The caller must hold the <see cref="DriverLock"/>.
 /// </summary>
 internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpointCore core, ILogger logger)
 {
-    private const int MaxQueuedReports = 64;
+    private const int MaxQueuedIcmpReports = 64;
 
     private readonly LinkedList<ConnectionDriver> _all = new();
     private readonly LinkedList<ConnectionDriver> _ready = new();
     private readonly OperationQueue<QuicConnection> _accepting = new();
     private readonly List<ConnectionDriver> _pendingCloses = [];
-    private int _queuedReports;
+    private int _queuedIcmpReports;
 
     /// <summary>Creates and registers the driver of a connection.</summary>
     public ConnectionDriver Register(QuicConnectionCore connectionCore)
@@ -24,7 +24,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         var connection = new ConnectionDriver(driver, connectionCore);
         connectionCore.Listener = connection;
         connection.ListNode = _all.AddLast(connection);
-        driver.Turns.TimerResolution.SetHighResolution(true);
+        driver.EventLoop.TimerResolution.SetHighResolution(true);
         return connection;
     }
 
@@ -67,16 +67,16 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
     }
 
     /// <summary>
-    /// Handles an ICMP "port unreachable" message. <paramref name="quoted"/> is the start of the rejected datagram. This method is
+    /// Handles an ICMP "port unreachable" message. <paramref name="rejectedDatagram"/> is the start of the rejected datagram. This method is
     /// thread-safe.
     /// </summary>
-    public void OnPortClosed(ReadOnlySpan<byte> quoted)
+    public void OnPortClosed(ReadOnlySpan<byte> rejectedDatagram)
     {
         // Only established connections are of interest, and their packets have a short header.
-        if (quoted is not [< 0x80, .. var destination] || Volatile.Read(ref _queuedReports) >= MaxQueuedReports)
+        if (rejectedDatagram is not [< 0x80, .. var destination] || Volatile.Read(ref _queuedIcmpReports) >= MaxQueuedIcmpReports)
             return;
-        Interlocked.Increment(ref _queuedReports);
-        driver.Turns.Run(static state => state.Self.ReportPortClosed(state.Destination), (Self: this, Destination: destination.ToArray()));
+        Interlocked.Increment(ref _queuedIcmpReports);
+        driver.EventLoop.Run(static state => state.Self.ReportPortClosed(state.Destination), (Self: this, Destination: destination.ToArray()));
     }
 
     public void OnClosed(ConnectionDriver connection, QuicCloseInfo info) =>
@@ -91,7 +91,7 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
             _all.Remove(node);
         connection.ListNode = null;
         _ready.Remove(connection);
-        driver.Turns.TimerResolution.SetHighResolution(_all.Count > 0);
+        driver.EventLoop.TimerResolution.SetHighResolution(_all.Count > 0);
     }
 
     /// <summary>Registers a connection whose caller waits for the close packet to be sent.</summary>
@@ -123,14 +123,14 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         _all.Clear();
         _ready.Clear();
         _pendingCloses.Clear();
-        driver.Turns.TimerResolution.SetHighResolution(false);
+        driver.EventLoop.TimerResolution.SetHighResolution(false);
     }
 
     // ICMP is not authenticated, so accept a report only if it contains a current connection id, which an off-path attacker cannot guess
     // (RFC 9000 §14.2.1).
     private void ReportPortClosed(byte[] destination)
     {
-        Interlocked.Decrement(ref _queuedReports);
+        Interlocked.Decrement(ref _queuedIcmpReports);
         foreach (var connection in _all)
         {
             if (connection is { Connection.PortClosed: { } report, Core.RemoteIds.Current: { IsEmpty: false } current }
@@ -162,6 +162,6 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
             }
         }
 
-        protected override void Withdraw() => connections._accepting.Remove(this);
+        protected override void RemoveFromWaitQueue() => connections._accepting.Remove(this);
     }
 }

@@ -22,7 +22,7 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
     /// Whether the socket is used instead of a shared socket for one remote address (see <see cref="SideSockets"/>). If so,
     /// <see cref="Number"/> identifies that shared socket.
     /// </summary>
-    public bool IsSide { get; init; }
+    public bool IsSideSocket { get; init; }
 
     public TimeSpan LastReceivedAt { get; set; }
 
@@ -43,11 +43,11 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
     /// <summary>Acquires the driver lock once per batch, so that a pending read completes once with all the data.</summary>
     public void OnReceivedBatch(ReadOnlySpan<ReceivedDatagrams> batch)
     {
-        if (!driver.Turns.TryEnterToReceive())
+        if (!driver.EventLoop.TryEnterToReceive())
         {
             // The work item is cached on the pooled buffer to avoid allocations.
             foreach (var datagrams in batch)
-                driver.Turns.PostReceived(datagrams.Work ??= new ReceiveWork(driver, datagrams, this));
+                driver.EventLoop.PostReceived(datagrams.Work ??= new ReceiveWork(driver, datagrams, this));
             return;
         }
 
@@ -58,13 +58,13 @@ internal sealed class EndpointSocket(QuicEndpointDriver driver, IDatagramSocket 
         }
         finally
         {
-            driver.Turns.LeaveAfterReceive();
+            driver.EventLoop.LeaveAfterReceive();
         }
     }
 
-    public void OnDrained() => driver.Turns.Request();
+    public void OnDrained() => driver.EventLoop.RequestTurn();
 
-    public void OnPortClosed(ReadOnlySpan<byte> quoted) => driver.Connections.OnPortClosed(quoted);
+    public void OnPortClosed(ReadOnlySpan<byte> rejectedDatagram) => driver.Connections.OnPortClosed(rejectedDatagram);
 
     public void OnFailed(Exception exception) => driver.OnSocketFailed(this, exception);
 

@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Driver;
 
 /// <summary>
 /// Manages an endpoint's sockets: shared sockets, dedicated sockets (one per connection) and side sockets (one per remote address). The
-/// caller must hold the <see cref="TurnGate"/>.
+/// caller must hold the <see cref="DriverLock"/>.
 /// </summary>
 /// <remarks>
 /// <para>The OS may close a socket when its interface goes down, and some systems close all sockets on any network change. The socket is
@@ -140,7 +140,7 @@ internal sealed class EndpointSockets
             return;
         }
 
-        Side.Add(now, remote, new EndpointSocket(_driver, socket, PathTo(remote).SharedSocket) { IsSide = true });
+        Side.Add(now, remote, new EndpointSocket(_driver, socket, PathTo(remote).SharedSocket) { IsSideSocket = true });
     }
 
     /// <summary>Closes a connection's dedicated socket, if it has one.</summary>

@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Driver;
 
-/// <summary>A work item that runs under the endpoint's <see cref="TurnGate"/>.</summary>
+/// <summary>A work item that runs under the endpoint's <see cref="DriverLock"/>.</summary>
 internal interface IWork
 {
     /// <summary>The next item in the <see cref="WorkQueue"/>. Only the queue may change this property while the item is queued.</summary>

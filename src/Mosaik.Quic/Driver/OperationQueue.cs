@@ -1,6 +1,6 @@
 namespace Mosaik.Quic.Driver;
 
-/// <summary>A FIFO queue of operations that wait for the same event. The caller must hold the <see cref="TurnGate"/>.</summary>
+/// <summary>A FIFO queue of operations that wait for the same event. The caller must hold the <see cref="DriverLock"/>.</summary>
 internal sealed class OperationQueue<T>
 {
     private readonly LinkedList<DriverOperation<T>> _operations = new();

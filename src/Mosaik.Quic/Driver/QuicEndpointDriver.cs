@@ -10,12 +10,12 @@ using Mosaik.Quic.Paths;
 namespace Mosaik.Quic.Driver;
 
 /// <summary>
-/// Connects the sans-I/O endpoint core to threads and sockets. It owns the event loop (<see cref="EndpointTurns"/>), the sockets
+/// Connects the sans-I/O endpoint core to threads and sockets. It owns the event loop (<see cref="EndpointEventLoop"/>), the sockets
 /// (<see cref="EndpointSockets"/>), the send path (<see cref="BatchSender"/>) and the connection drivers
 /// (<see cref="EndpointConnections"/>).
 /// </summary>
-/// <remarks>Public members are thread-safe, except for members whose comment says that they require the <see cref="TurnGate"/>.</remarks>
-internal sealed class QuicEndpointDriver : ITurnWork
+/// <remarks>Public members are thread-safe, except for members whose comment says that they require the <see cref="DriverLock"/>.</remarks>
+internal sealed class QuicEndpointDriver : IEventLoopSteps
 {
     /// <summary>How long closing waits for a blocked socket to accept the close packets.</summary>
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
@@ -41,14 +41,14 @@ internal sealed class QuicEndpointDriver : ITurnWork
         var isKeyLogging = keyLog is not null;
         _core = new QuicEndpointCore(CreateSettings(options, keyLog));
         Connections = new EndpointConnections(this, _core, _logger);
-        Turns = new EndpointTurns(this, options.TimeProvider, options.Scheduler);
+        EventLoop = new EndpointEventLoop(this, options.TimeProvider, options.Scheduler);
         try
         {
             _sockets = new EndpointSockets(this, options, isKeyLogging, _logger);
         }
         catch
         {
-            Turns.Dispose();
+            EventLoop.Dispose();
             _identity.Dispose();
             _keyLogFile?.Dispose();
             throw;
@@ -61,7 +61,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
     }
 
     /// <summary>The event loop.</summary>
-    public EndpointTurns Turns { get; }
+    public EndpointEventLoop EventLoop { get; }
 
     /// <summary>The connection drivers. Requires the driver lock.</summary>
     public EndpointConnections Connections { get; }
@@ -75,16 +75,16 @@ internal sealed class QuicEndpointDriver : ITurnWork
     public IReadOnlyList<IPEndPoint> LocalEndPoints { get; }
 
     /// <summary>The cached current time. Requires the driver lock.</summary>
-    public TimeSpan Now => Turns.Now;
+    public TimeSpan Now => EventLoop.Now;
 
     /// <summary>The exception that all operations throw once the endpoint is closed.</summary>
     public QuicException? ClosedError { get; private set; }
 
-    bool ITurnWork.IsStopped => _isStopped;
+    bool IEventLoopSteps.IsStopped => _isStopped;
 
-    bool ITurnWork.HasWork => _core.HasWork;
+    bool IEventLoopSteps.HasWork => _core.HasWork;
 
-    TimeSpan ITurnWork.NextDeadline
+    TimeSpan IEventLoopSteps.NextDeadline
     {
         get
         {
@@ -103,7 +103,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled<T>(cancellationToken);
         operation.Token = cancellationToken;
-        Turns.Post(operation);
+        EventLoop.Post(operation);
         var task = operation.Task;
         operation.RegisterCancellation();
         return task;
@@ -115,7 +115,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
         operation.Token = cancellationToken;
-        Turns.Post(operation);
+        EventLoop.Post(operation);
         var task = operation.UntypedTask;
         operation.RegisterCancellation();
         return task;
@@ -128,52 +128,52 @@ internal sealed class QuicEndpointDriver : ITurnWork
 
     /// <summary>See <see cref="QuicEndpoint.SetAcceptedAlpn"/>.</summary>
     public void SetAcceptedAlpn(IReadOnlyList<string> alpn) =>
-        Turns.Run(static state => state.Core.AcceptedAlpn = state.Alpn, (Core: _core, Alpn: alpn));
+        EventLoop.Run(static state => state.Core.AcceptedAlpn = state.Alpn, (Core: _core, Alpn: alpn));
 
     /// <summary>See <see cref="QuicEndpoint.NotifyNetworkChanged"/>.</summary>
-    public void NotifyNetworkChanged() => Turns.Run(static driver => driver.OnNetworkChanged(), this);
+    public void NotifyNetworkChanged() => EventLoop.Run(static driver => driver.OnNetworkChanged(), this);
 
     /// <summary>See <see cref="QuicEndpoint.SetDirectAddresses"/>.</summary>
-    public void SetDirectAddresses(IReadOnlyList<IPEndPoint> addresses) => Turns.Run(
+    public void SetDirectAddresses(IReadOnlyList<IPEndPoint> addresses) => EventLoop.Run(
         static state => state.Driver._core.SetOwnAddresses(state.Driver.Now, state.Addresses), (Driver: this, Addresses: addresses));
 
     /// <summary>See <see cref="QuicEndpoint.SendForeignDatagram"/>.</summary>
-    public void SendNonQuic(IPEndPoint remote, byte[] datagram) => Turns.Run(
+    public void SendNonQuic(IPEndPoint remote, byte[] datagram) => EventLoop.Run(
         static state =>
         {
             if (state.Driver._isStopped)
                 return;
             state.Driver._core.SendNonQuic(state.Driver.PathTo(state.Remote), state.Datagram);
-            state.Driver.Turns.Request();
+            state.Driver.EventLoop.RequestTurn();
         },
         (Driver: this, Remote: remote, Datagram: datagram));
 
     /// <summary>See <see cref="QuicEndpoint.OpenSideSocket"/>.</summary>
-    public void OpenSideSocket(IPEndPoint local, IPEndPoint remote) => Turns.Run(
+    public void OpenSideSocket(IPEndPoint local, IPEndPoint remote) => EventLoop.Run(
         static state =>
         {
             if (state.Driver._isStopped)
                 return;
             state.Driver._sockets.OpenSide(state.Driver.Now, state.Local, state.Remote);
-            state.Driver.Turns.Request();
+            state.Driver.EventLoop.RequestTurn();
         },
         (Driver: this, Local: local, Remote: remote));
 
     /// <summary>See <see cref="QuicEndpoint.CloseSideSockets"/>.</summary>
-    public void CloseSideSockets() => Turns.Run(static sockets => sockets.Side.Close(static _ => true), _sockets);
+    public void CloseSideSockets() => EventLoop.Run(static sockets => sockets.Side.Close(static _ => true), _sockets);
 
     /// <summary>See <see cref="QuicEndpoint.DisposeAsync"/>.</summary>
     public ValueTask CloseAsync() => StartUntyped(new CloseOperation(this), CancellationToken.None);
 
     /// <summary>See <see cref="QuicEndpoint.Abort"/>.</summary>
-    public void Abort() => Turns.Run(
+    public void Abort() => EventLoop.Run(
         static driver => driver.AbortWithError(new QuicException(QuicErrorKind.EndpointClosed, "The endpoint was aborted.")), this);
 
     /// <summary>Handles a socket that can no longer receive.</summary>
     public void OnSocketFailed(EndpointSocket socket, Exception exception)
     {
         Log.ReceiveFailed(_logger, socket.Local, exception);
-        Turns.Run(
+        EventLoop.Run(
             static state => state.Driver.ReplaceSocket(state.Socket, state.Exception),
             (Driver: this, Socket: socket, Exception: exception));
     }
@@ -239,9 +239,9 @@ internal sealed class QuicEndpointDriver : ITurnWork
         connection?.Listener?.OnReceived(Now);
     }
 
-    bool ITurnWork.DispatchEvents() => Connections.DispatchEvents();
+    bool IEventLoopSteps.DispatchEvents() => Connections.DispatchEvents();
 
-    void ITurnWork.HandleTimeouts()
+    void IEventLoopSteps.HandleTimeouts()
     {
         if (_sockets.ReopenAt <= Now)
             ReopenSockets();
@@ -251,7 +251,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
             _core.HandleTimeouts(Now);
     }
 
-    bool ITurnWork.Transmit(int batches)
+    bool IEventLoopSteps.Transmit(int batches)
     {
         var result = _sender.Send(Now, batches);
         if (result != BatchSendResult.WouldBlock)
@@ -262,7 +262,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         return result == BatchSendResult.MayHaveMore;
     }
 
-    void ITurnWork.OnTurnFailed(Exception error)
+    void IEventLoopSteps.OnTurnFailed(Exception error)
     {
         Log.TurnFailed(_logger, error);
         AbortWithError(new QuicException(QuicErrorKind.EndpointClosed, "The endpoint failed.", error));
@@ -290,14 +290,14 @@ internal sealed class QuicEndpointDriver : ITurnWork
     /// <summary>Replaces a failed shared socket. A failed dedicated socket affects only its own connection or peer.</summary>
     private void ReplaceSocket(EndpointSocket socket, Exception exception)
     {
-        if (socket.IsSide)
+        if (socket.IsSideSocket)
             _sockets.Side.Close(entry => entry == socket);
         else if (socket.DedicatedSocket != 0)
             AbortConnectionOn(socket.DedicatedSocket);
         else if (_isStopped)
             return;
         else if (_sockets.OnFailed(socket, exception, Now))
-            Turns.Request();
+            EventLoop.RequestTurn();
         else
             OnSocketLost(socket, "the replacement sockets failed too.");
     }
@@ -341,7 +341,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
         Connections.FailPendingAccepts(ClosedError);
         foreach (var core in _core.Connections)
             core.Close(Now, 0, "");
-        Turns.Request();
+        EventLoop.RequestTurn();
     }
 
     /// <summary>Stops the endpoint without notifying peers.</summary>
@@ -358,7 +358,7 @@ internal sealed class QuicEndpointDriver : ITurnWork
     private void Finish()
     {
         _isStopped = true;
-        Turns.Dispose();
+        EventLoop.Dispose();
         _sockets.Close();
         Connections.AbortAll(ClosedError!); // set before Finish is called
         foreach (var core in _core.Connections.ToArray())
@@ -384,6 +384,6 @@ internal sealed class QuicEndpointDriver : ITurnWork
                 Driver.BeginClosing();
         }
 
-        protected override void Withdraw() => Driver._closing.Remove(this);
+        protected override void RemoveFromWaitQueue() => Driver._closing.Remove(this);
     }
 }

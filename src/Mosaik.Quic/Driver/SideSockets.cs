@@ -5,7 +5,7 @@ namespace Mosaik.Quic.Driver;
 /// <summary>
 /// Manages side sockets. A side socket is used instead of the endpoint's shared socket for one remote address, because the local NAT
 /// forwards that address's packets only to the side socket's port. Connections are unaware of side sockets. The caller must hold the
-/// <see cref="TurnGate"/>.
+/// <see cref="DriverLock"/>.
 /// </summary>
 internal sealed class SideSockets
 {

@@ -7,14 +7,14 @@ namespace Mosaik.Quic.Driver;
 /// Connects a <see cref="QuicStream"/> to the protocol core. Tracks the pending read and write, and how each direction closed.
 /// </summary>
 /// <remarks>
-/// The methods that <see cref="QuicStream"/> calls are safe on any thread. All other members require the <see cref="TurnGate"/>. A read or
+/// The methods that <see cref="QuicStream"/> calls are safe on any thread. All other members require the <see cref="DriverLock"/>. A read or
 /// write that completes synchronously does not need an operation object. Bytes are copied directly between the caller's memory and the
 /// core's buffers, even when another thread runs the operation.
 /// </remarks>
 internal sealed class StreamDriver
 {
     private readonly ConnectionDriver _connection;
-    private readonly EndpointTurns _turns;
+    private readonly EndpointEventLoop _eventLoop;
     private ReadOperation? _read;
     private WriteOperation? _write;
     private OperationQueue<bool>? _acknowledgements;
@@ -30,7 +30,7 @@ internal sealed class StreamDriver
     public StreamDriver(ConnectionDriver connection, ulong id, bool isLocal)
     {
         _connection = connection;
-        _turns = connection.Driver.Turns;
+        _eventLoop = connection.Driver.EventLoop;
         Id = id;
         IsLocal = isLocal;
         Stream = new QuicStream(this);
@@ -69,9 +69,9 @@ internal sealed class StreamDriver
             throw new InvalidOperationException("Another read on this stream is in progress.");
 
         var operation = _read;
-        if (_turns.TryEnter())
+        if (_eventLoop.TryEnter())
         {
-            var isTurnPending = _turns.IsTurnPending;
+            var isTurnPending = _eventLoop.IsTurnPending;
             int read;
             QuicException? error;
             try
@@ -90,7 +90,7 @@ internal sealed class StreamDriver
             }
             finally
             {
-                _turns.LeaveAfterRead(isTurnPending);
+                _eventLoop.LeaveAfterRead(isTurnPending);
             }
 
             if (error is not null)
@@ -102,7 +102,7 @@ internal sealed class StreamDriver
         {
             operation ??= _read = new ReadOperation(this);
             operation.Arm(destination, cancellationToken);
-            _turns.Post(operation);
+            _eventLoop.Post(operation);
         }
 
         // Both branches above create the operation. Get its task first, because it may complete at any moment.
@@ -123,7 +123,7 @@ internal sealed class StreamDriver
 
         var operation = _write;
         var length = data.Length;
-        if (_turns.TryEnterToWrite(length))
+        if (_eventLoop.TryEnterToWrite(length))
         {
             bool done;
             QuicException? error;
@@ -143,7 +143,7 @@ internal sealed class StreamDriver
             }
             finally
             {
-                _turns.LeaveAfterWrite(length);
+                _eventLoop.LeaveAfterWrite(length);
             }
 
             if (done)
@@ -153,7 +153,7 @@ internal sealed class StreamDriver
         {
             operation ??= _write = new WriteOperation(this);
             operation.Arm(data, complete, cancellationToken);
-            _turns.Post(operation);
+            _eventLoop.Post(operation);
         }
 
         // Both branches above create the operation.
@@ -168,7 +168,7 @@ internal sealed class StreamDriver
         RequireWritable();
         if (Volatile.Read(ref _writing) != 0)
             throw new InvalidOperationException("A write on this stream is still in progress.");
-        _turns.Run(static stream => stream.Core.Finish(stream.Id), this);
+        _eventLoop.Run(static stream => stream.Core.Finish(stream.Id), this);
     }
 
     /// <summary>See <see cref="QuicStream.Reset"/>.</summary>
@@ -176,7 +176,7 @@ internal sealed class StreamDriver
     {
         RequireWritable();
         CheckCode(code);
-        _turns.Run(static state => state.Stream.AbortWrite(state.Code), (Stream: this, Code: code));
+        _eventLoop.Run(static state => state.Stream.AbortWrite(state.Code), (Stream: this, Code: code));
     }
 
     /// <summary>See <see cref="QuicStream.StopSending"/>.</summary>
@@ -185,7 +185,7 @@ internal sealed class StreamDriver
         if (!CanRead)
             throw new InvalidOperationException("An outgoing unidirectional stream cannot be read.");
         CheckCode(code);
-        _turns.Run(static state => state.Stream.AbortRead(state.Code), (Stream: this, Code: code));
+        _eventLoop.Run(static state => state.Stream.AbortRead(state.Code), (Stream: this, Code: code));
     }
 
     /// <summary>See <see cref="QuicStream.WaitAllAcknowledgedAsync"/>.</summary>
@@ -195,7 +195,7 @@ internal sealed class StreamDriver
         if (cancellationToken.IsCancellationRequested)
             return ValueTask.FromCanceled(cancellationToken);
         var operation = new AcknowledgementOperation(this) { Token = cancellationToken };
-        _turns.Post(operation);
+        _eventLoop.Post(operation);
         var task = operation.UntypedTask;
         operation.RegisterCancellation();
         return task;
@@ -349,7 +349,7 @@ internal sealed class StreamDriver
                 SetException(error);
         }
 
-        protected override void Withdraw()
+        protected override void RemoveFromWaitQueue()
         {
         }
 
@@ -386,7 +386,7 @@ internal sealed class StreamDriver
                 SetException(error);
         }
 
-        protected override void Withdraw()
+        protected override void RemoveFromWaitQueue()
         {
         }
 
@@ -414,6 +414,6 @@ internal sealed class StreamDriver
                 (stream._acknowledgements ??= new OperationQueue<bool>()).Add(this);
         }
 
-        protected override void Withdraw() => stream._acknowledgements?.Remove(this);
+        protected override void RemoveFromWaitQueue() => stream._acknowledgements?.Remove(this);
     }
 }

@@ -155,10 +155,10 @@ internal sealed partial class QuicEndpointCore
             return DatagramOutcome.Dropped;
         }
         Register(connection);
-        connection.Hooks.FirstDestination = header.DestinationConnectionId;
+        connection.Bookkeeping.FirstDestination = header.DestinationConnectionId;
         _byFirstDestination.Add(header.DestinationConnectionId, connection);
-        connection.Hooks.IsUnfinishedHandshake = true;
-        connection.Hooks.Source = source;
+        connection.Bookkeeping.IsUnfinishedHandshake = true;
+        connection.Bookkeeping.Source = source;
         UnfinishedHandshakes++;
         if (source is { } counted)
             _unfinishedBySource[counted] = _unfinishedBySource.GetValueOrDefault(counted) + 1;

@@ -117,9 +117,9 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     {
         // Update the handshake counters first. A waiting accept call can take the connection before OnWorkDone has updated them.
         CountHandshake(connection);
-        if (!connection.Hooks.IsAwaitingAccept)
+        if (!connection.Bookkeeping.IsAwaitingAccept)
             return;
-        connection.Hooks.IsAwaitingAccept = false;
+        connection.Bookkeeping.IsAwaitingAccept = false;
         AwaitingAccept--;
     }
 
@@ -142,7 +142,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
                 _lastSender = connection;
                 return true;
             }
-            connection.Hooks.IsQueued = false;
+            connection.Bookkeeping.IsQueued = false;
             OnWorkDone(connection);
         }
         _preferHandshake = false;
@@ -179,7 +179,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
                 return true;
             }
             _withEvents.Dequeue();
-            first.Hooks.IsEventQueued = false;
+            first.Bookkeeping.IsEventQueued = false;
         }
         connection = null!;     // only when false is returned
         e = default;
@@ -188,11 +188,11 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     void IConnectionOwner.OnWork(QuicConnectionCore connection)
     {
-        if (!connection.Hooks.IsQueued)
+        if (!connection.Bookkeeping.IsQueued)
             Requeue(connection);
-        if (connection.Hooks.IsEventQueued)
+        if (connection.Bookkeeping.IsEventQueued)
             return;
-        connection.Hooks.IsEventQueued = true;
+        connection.Bookkeeping.IsEventQueued = true;
         _withEvents.Enqueue(connection);
     }
 
@@ -241,7 +241,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     private void Register(QuicConnectionCore connection)
     {
-        connection.Hooks.IsRegistered = true;
+        connection.Bookkeeping.IsRegistered = true;
         _connections.Add(connection.Id, connection);
     }
 
@@ -253,14 +253,14 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     private void Requeue(QuicConnectionCore connection)
     {
-        connection.Hooks.IsQueued = true;
+        connection.Bookkeeping.IsQueued = true;
         (connection.IsHandshakeComplete ? _established : _handshaking).Enqueue(connection);
     }
 
     /// <summary>Updates the counters and the timer of a connection that has no more work.</summary>
     private void OnWorkDone(QuicConnectionCore connection)
     {
-        if (!connection.Hooks.IsRegistered)
+        if (!connection.Bookkeeping.IsRegistered)
             return;
         CountHandshake(connection);
         CountBufferedBytes(connection);
@@ -272,7 +272,7 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     private void CountHandshake(QuicConnectionCore connection)
     {
-        ref var hooks = ref connection.Hooks;
+        ref var hooks = ref connection.Bookkeeping;
         if (!hooks.IsUnfinishedHandshake
             || connection is { IsHandshakeComplete: false, State: ConnectionState.Handshaking })
         {
@@ -295,8 +295,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     private void CountBufferedBytes(QuicConnectionCore connection)
     {
         var buffered = connection.State == ConnectionState.Drained ? 0 : connection.BufferedReceiveBytes;
-        _bufferedBytes += (long)buffered - (long)connection.Hooks.BufferedBytes;
-        connection.Hooks.BufferedBytes = buffered;
+        _bufferedBytes += (long)buffered - (long)connection.Bookkeeping.BufferedBytes;
+        connection.Bookkeeping.BufferedBytes = buffered;
         var isOverBudget = _bufferedBytes > _settings.ReceiveBudget;
         SetFrozen(connection, isOverBudget && (long)buffered > _settings.ReceiveBudget / _connections.Count);
         while (!isOverBudget && _frozen.Count > 0)
@@ -305,9 +305,9 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     private void SetFrozen(QuicConnectionCore connection, bool isFrozen)
     {
-        if (connection.Hooks.IsFrozen == isFrozen)
+        if (connection.Bookkeeping.IsFrozen == isFrozen)
             return;
-        connection.Hooks.IsFrozen = isFrozen;
+        connection.Bookkeeping.IsFrozen = isFrozen;
         connection.SetWindowsFrozen(isFrozen);
         if (isFrozen)
         {
@@ -321,12 +321,12 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
 
     private void Remove(QuicConnectionCore connection)
     {
-        connection.Hooks.IsRegistered = false;
+        connection.Bookkeeping.IsRegistered = false;
         _timers.Set(connection, null);
         _connections.Remove(connection.Id);
         connection.RetireIds();
-        if (!connection.Hooks.FirstDestination.IsEmpty)
-            _byFirstDestination.Remove(connection.Hooks.FirstDestination);
+        if (!connection.Bookkeeping.FirstDestination.IsEmpty)
+            _byFirstDestination.Remove(connection.Bookkeeping.FirstDestination);
         OnAccepted(connection);
         connection.OnRemoved();
     }

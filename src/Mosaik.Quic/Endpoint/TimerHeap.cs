@@ -15,7 +15,7 @@ internal sealed class TimerHeap
     public int Count => _count;
 
     /// <summary>The earliest deadline, or null.</summary>
-    public TimeSpan? Next => _count == 0 ? null : _heap[0].Hooks.Deadline;
+    public TimeSpan? Next => _count == 0 ? null : _heap[0].Bookkeeping.Deadline;
 
     /// <summary>The connection with the earliest deadline. The heap must not be empty.</summary>
     public QuicConnectionCore First => _count > 0 ? _heap[0] : throw new InvalidOperationException(
@@ -24,38 +24,38 @@ internal sealed class TimerHeap
     /// <summary>Sets a connection's deadline. A null deadline removes the connection from the heap.</summary>
     public void Set(QuicConnectionCore connection, TimeSpan? deadline)
     {
-        if (connection.Hooks.Deadline == deadline)
+        if (connection.Bookkeeping.Deadline == deadline)
             return;
         if (deadline is null)
         {
             Remove(connection);
             return;
         }
-        if (connection.Hooks.Deadline is null)
+        if (connection.Bookkeeping.Deadline is null)
         {
             if (_count == _heap.Length)
                 Array.Resize(ref _heap, _count * 2);
-            connection.Hooks.Deadline = deadline;
+            connection.Bookkeeping.Deadline = deadline;
             Place(connection, _count++);
-            SiftUp(connection.Hooks.HeapIndex);
+            SiftUp(connection.Bookkeeping.HeapIndex);
             return;
         }
-        connection.Hooks.Deadline = deadline;
-        SiftUp(connection.Hooks.HeapIndex);
-        SiftDown(connection.Hooks.HeapIndex);
+        connection.Bookkeeping.Deadline = deadline;
+        SiftUp(connection.Bookkeeping.HeapIndex);
+        SiftDown(connection.Bookkeeping.HeapIndex);
     }
 
     private void Remove(QuicConnectionCore connection)
     {
-        var index = connection.Hooks.HeapIndex;
-        connection.Hooks.Deadline = null;
+        var index = connection.Bookkeeping.HeapIndex;
+        connection.Bookkeeping.Deadline = null;
         var last = _heap[--_count];
         _heap[_count] = null!;      // unused slots are never read
         if (ReferenceEquals(last, connection))
             return;
         Place(last, index);
         SiftUp(index);
-        SiftDown(last.Hooks.HeapIndex);
+        SiftDown(last.Bookkeeping.HeapIndex);
     }
 
     private void SiftUp(int index)
@@ -93,13 +93,13 @@ internal sealed class TimerHeap
     private void Place(QuicConnectionCore connection, int index)
     {
         _heap[index] = connection;
-        connection.Hooks.HeapIndex = index;
+        connection.Bookkeeping.HeapIndex = index;
     }
 
     private static bool IsBefore(QuicConnectionCore left, QuicConnectionCore right)
     {
-        var a = left.Hooks.Deadline.GetValueOrDefault();
-        var b = right.Hooks.Deadline.GetValueOrDefault();
+        var a = left.Bookkeeping.Deadline.GetValueOrDefault();
+        var b = right.Bookkeeping.Deadline.GetValueOrDefault();
         return a < b || (a == b && left.Id < right.Id);
     }
 }

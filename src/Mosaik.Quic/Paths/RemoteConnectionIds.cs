@@ -27,7 +27,7 @@ internal sealed class RemoteConnectionIds
     /// The limit on pending retirements that this side initiates. The remaining capacity lets the peer request the retirement of all ids at
     /// once.
     /// </summary>
-    private const int MaxVoluntaryRetirements = MaxRetirements - MaxActive;
+    private const int MaxLocalRetirements = MaxRetirements - MaxActive;
 
     // All ids except the current one, by ascending sequence number. One extra slot holds an id that exceeds the limit.
     private readonly Entry[] _spares = new Entry[MaxActive];
@@ -117,7 +117,7 @@ internal sealed class RemoteConnectionIds
     public bool TrySwitch()
     {
         var next = IndexFor(null);
-        if (next < 0 || _retirementCount >= MaxVoluntaryRetirements)
+        if (next < 0 || _retirementCount >= MaxLocalRetirements)
             return false;
         Retire(_current.Sequence);
         _current = Take(next);
@@ -172,7 +172,7 @@ internal sealed class RemoteConnectionIds
     /// <summary>Retires the ids reserved for all addresses except <paramref name="kept"/>.</summary>
     public void RetireReservedExcept(IPEndPoint? kept)
     {
-        for (var i = _spareCount - 1; i >= 0 && _retirementCount < MaxVoluntaryRetirements; i--)
+        for (var i = _spareCount - 1; i >= 0 && _retirementCount < MaxLocalRetirements; i--)
         {
             if (_spares[i].UsedFor is { } address && !address.Equals(kept))
                 Retire(Take(i).Sequence);

@@ -36,7 +36,7 @@ internal sealed class AckPolicy
     private bool _immediate;
     private ulong? _largest;
     private TimeSpan _largestReceivedAt;
-    private TimeSpan? _elicitedAt;
+    private TimeSpan? _lastAckElicitingAt;
 
     /// <summary>Creates the policy for a packet number space. ACKs are delayed only in the application space.</summary>
     public AckPolicy(PacketSpaceId space) => _delaysAcks = space == PacketSpaceId.Application;
@@ -66,9 +66,9 @@ internal sealed class AckPolicy
 
         _unacknowledgedEliciting++;
         _unacknowledgedBytes += size;
-        if (!_delaysAcks || !inOrder || congestionExperienced || now - _elicitedAt >= IdleAfter)
+        if (!_delaysAcks || !inOrder || congestionExperienced || now - _lastAckElicitingAt >= IdleAfter)
             _immediate = true;
-        _elicitedAt = now;
+        _lastAckElicitingAt = now;
         Deadline ??= now + MaxAckDelay;
     }
 

@@ -196,7 +196,7 @@ internal sealed partial class LossDetector
             LostPackets++;
             _handler.OnFramesLost(s.Id, packet.Frames.AsSpan());
             s.Sent.Resolve(n, SentPacketState.Lost);
-            if (s.Sent.PassedAcknowledged)
+            if (s.Sent.SkippedAcknowledgedPacket)
                 s.LossRun.Break();
         }
         if (lostBytes == 0)

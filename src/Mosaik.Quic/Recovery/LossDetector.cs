@@ -53,13 +53,13 @@ internal sealed partial class LossDetector
     /// <param name="rtt">Round-trip estimate of the path in use.</param>
     /// <param name="congestion">Congestion controller of the path in use.</param>
     /// <param name="handler">Is notified of acknowledged and lost frames.</param>
-    /// <param name="skipPacketNumbersWith">Randomness for skipping application packet numbers; null disables skipping.</param>
+    /// <param name="skipRandom">Randomness for skipping application packet numbers; null disables skipping.</param>
     public LossDetector(
         bool isServer,
         RttEstimator rtt,
         CongestionController congestion,
         ISentFrameHandler handler,
-        RandomSource? skipPacketNumbersWith = null)
+        RandomSource? skipRandom = null)
     {
         _isServer = isServer;
         _handler = handler;
@@ -69,7 +69,7 @@ internal sealed partial class LossDetector
         [
             new(PacketSpaceId.Initial),
             new(PacketSpaceId.Handshake),
-            new(PacketSpaceId.Application, skipPacketNumbersWith),
+            new(PacketSpaceId.Application, skipRandom),
         ];
     }
 
@@ -108,7 +108,7 @@ internal sealed partial class LossDetector
     public bool IsHandshakeConfirmed { get; private set; }
 
     /// <summary>Whether the packets that are sent now are marked as ECN-capable.</summary>
-    public bool IsMarking { get; set; }
+    public bool IsEcnMarking { get; set; }
 
     /// <summary>
     /// Whether Handshake keys are available. If so, a client sends its anti-deadlock probe as a Handshake packet instead of an Initial
@@ -161,7 +161,7 @@ internal sealed partial class LossDetector
             throw new InvalidOperationException("The packet number space was discarded.");
         var packetNumber = s.TakePacketNumber(ackEliciting);
         s.Sent.Add(packetNumber, now, size, ackEliciting, inFlight, Congestion, ref frames);
-        if (IsMarking)
+        if (IsEcnMarking)
         {
             s.Sent[packetNumber].IsMarked = true;
             s.MarkedPackets++;

@@ -26,7 +26,7 @@ internal sealed class PacketNumberSkipper
     public ReadOnlySpan<ulong> Skipped => _skipped.AsSpan(0, _count);
 
     /// <summary>Returns the first usable number at or above <paramref name="packetNumber"/>, and records any skipped numbers.</summary>
-    public ulong Resolve(ulong packetNumber)
+    public ulong NextUsable(ulong packetNumber)
     {
         while (packetNumber == _next)
         {
@@ -41,7 +41,7 @@ internal sealed class PacketNumberSkipper
     }
 
     /// <summary>Whether a range contains a skipped number.</summary>
-    public bool Covers(ulong smallest, ulong largest)
+    public bool ContainsSkipped(ulong smallest, ulong largest)
     {
         for (var i = _count - 1; i >= 0 && _skipped[i] >= smallest; i--)
         {

@@ -15,15 +15,15 @@ internal sealed class PacketSpace
     private readonly PacketNumberSkipper? _skipper;
     private int _ackOnlyInARow;
 
-    /// <summary>Creates a space. It skips packet numbers if <paramref name="skipWith"/> is given (1-RTT only).</summary>
-    public PacketSpace(PacketSpaceId id, RandomSource? skipWith = null)
+    /// <summary>Creates a space. It skips packet numbers if <paramref name="random"/> is given (1-RTT only).</summary>
+    public PacketSpace(PacketSpaceId id, RandomSource? random = null)
     {
         Id = id;
         Acks = new AckPolicy(id);
-        if (skipWith is not null)
+        if (random is not null)
         {
-            _skipper = new PacketNumberSkipper(skipWith);
-            NextPacketNumber = _skipper.Resolve(0);
+            _skipper = new PacketNumberSkipper(random);
+            NextPacketNumber = _skipper.NextUsable(0);
         }
     }
 
@@ -94,12 +94,12 @@ internal sealed class PacketSpace
     internal ulong TakePacketNumber(bool ackEliciting)
     {
         var taken = NextPacketNumber;
-        NextPacketNumber = _skipper is null ? taken + 1 : _skipper.Resolve(taken + 1);
+        NextPacketNumber = _skipper is null ? taken + 1 : _skipper.NextUsable(taken + 1);
         _ackOnlyInARow = ackEliciting ? 0 : _ackOnlyInARow + 1;
         return taken;
     }
 
     /// <summary>Whether a range contains a number that was never sent.</summary>
     internal bool CoversUnsent(ulong smallest, ulong largest) =>
-        largest >= NextPacketNumber || (_skipper is not null && _skipper.Covers(smallest, largest));
+        largest >= NextPacketNumber || (_skipper is not null && _skipper.ContainsSkipped(smallest, largest));
 }

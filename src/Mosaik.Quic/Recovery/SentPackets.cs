@@ -41,7 +41,7 @@ internal sealed class SentPackets
     /// Whether the last <see cref="Resolve"/> call advanced <see cref="First"/> past an already acknowledged packet. Such a packet ends a
     /// run of consecutive losses in persistent congestion detection (RFC 9002 §7.6.2).
     /// </summary>
-    public bool PassedAcknowledged { get; private set; }
+    public bool SkippedAcknowledgedPacket { get; private set; }
 
     /// <summary>The record of a number in [<see cref="First"/>, <see cref="End"/>).</summary>
     public ref SentPacket this[ulong packetNumber]
@@ -107,7 +107,7 @@ internal sealed class SentPackets
         Count--;
         if (slot.AckEliciting)
             AckElicitingCount--;
-        PassedAcknowledged = false;
+        SkippedAcknowledgedPacket = false;
         if (packetNumber == First)
             SkipResolved();
     }
@@ -143,7 +143,7 @@ internal sealed class SentPackets
             var state = Slot(First).State;
             if (state == SentPacketState.Outstanding)
                 return;
-            PassedAcknowledged |= state == SentPacketState.Acknowledged;
+            SkippedAcknowledgedPacket |= state == SentPacketState.Acknowledged;
         }
     }
 

@@ -58,7 +58,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     public int Ranges { get; private set; }
 
     /// <summary>The number of out-of-order bytes.</summary>
-    public int BytesBeyondGap => _fragmentPayload;
+    public int OutOfOrderBytes => _fragmentPayload;
 
     /// <summary>The size of all buffers, in bytes.</summary>
     public int MemoryHeld => _ready.MemoryHeld + _fragmentMemory;
@@ -79,7 +79,7 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             _ready.Append(data);
             return true;
         }
-        return offset == ReadyEnd ? InsertInOrder(offset, data) : InsertBeyondGap(offset, data);
+        return offset == ReadyEnd ? InsertInOrder(offset, data) : InsertOutOfOrder(offset, data);
     }
 
     /// <summary>Raises the range limit to match a larger window.</summary>
@@ -115,9 +115,9 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
             _ready.Append(data[..gap]);
             data = data[gap..];
             MoveReadyFragments();
-            var known = (int)Math.Min(ReadyEnd - offset - (ulong)gap, (ulong)data.Length);
-            data = data[known..];
-            offset += (ulong)(gap + known);
+            var duplicateBytes = (int)Math.Min(ReadyEnd - offset - (ulong)gap, (ulong)data.Length);
+            data = data[duplicateBytes..];
+            offset += (ulong)(gap + duplicateBytes);
         }
         return true;
     }
@@ -145,16 +145,16 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
         _mergeAt = MergeThreshold;
     }
 
-    private bool InsertBeyondGap(ulong offset, ReadOnlySpan<byte> data)
+    private bool InsertOutOfOrder(ulong offset, ReadOnlySpan<byte> data)
     {
         var index = FirstEndingAfter(offset);
         while (!data.IsEmpty)
         {
             if (index < _count && At(index).Offset <= offset)
             {
-                var known = (int)Math.Min(At(index).End - offset, (ulong)data.Length);
-                data = data[known..];
-                offset += (ulong)known;
+                var duplicateBytes = (int)Math.Min(At(index).End - offset, (ulong)data.Length);
+                data = data[duplicateBytes..];
+                offset += (ulong)duplicateBytes;
                 index++;
                 continue;
             }

@@ -72,11 +72,11 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     public bool IsAllAcknowledged => _buffer.Unacknowledged == 0 && _fin is FinState.None or FinState.Acknowledged;
 
     /// <summary>Whether there is a retransmission or a FIN without data to send. Neither needs flow control credit.</summary>
-    public bool HasUrgent => State is SendState.Send or SendState.DataSent
+    public bool HasRetransmissionOrFin => State is SendState.Send or SendState.DataSent
         && (_buffer.HasLost || (_fin == FinState.Pending && _buffer.Unsent == 0));
 
     /// <summary>Whether there is unsent data and the stream has credit for it.</summary>
-    public bool HasNew => State is SendState.Send or SendState.DataSent && _buffer.Unsent > 0 && _credit.Available > 0;
+    public bool HasNewData => State is SendState.Send or SendState.DataSent && _buffer.Unsent > 0 && _credit.Available > 0;
 
     /// <summary>Whether there is unsent data but the stream has no credit.</summary>
     public bool IsBlocked => State is SendState.Send or SendState.DataSent && _buffer.Unsent > 0 && _credit.Available == 0;

@@ -6,9 +6,9 @@ namespace Mosaik.Quic.Streams;
 /// <content>Schedules outgoing frames and handles their acknowledgement or loss.</content>
 internal sealed partial class StreamSet
 {
-    private readonly LinkedList<StreamState> _control = new();
-    private readonly LinkedList<StreamState> _urgent = new();
-    private readonly LinkedList<StreamState> _new = new();
+    private readonly LinkedList<StreamState> _controlStreams = new();
+    private readonly LinkedList<StreamState> _retransmitStreams = new();
+    private readonly LinkedList<StreamState> _newDataStreams = new();
     private bool _maxDataLost;
     private bool _dataBlockedPending;
 
@@ -16,7 +16,7 @@ internal sealed partial class StreamSet
     private bool _connectionFramesMayBeDue = true;
 
     /// <summary>Whether <see cref="WriteFrames"/> has any frames to write.</summary>
-    public bool HasPendingFrames => _control.Count > 0 || _urgent.Count > 0 || (_new.Count > 0 && _sendCredit.Available > 0)
+    public bool HasPendingFrames => _controlStreams.Count > 0 || _retransmitStreams.Count > 0 || (_newDataStreams.Count > 0 && _sendCredit.Available > 0)
         || (_connectionFramesMayBeDue && AreConnectionFramesDue());
 
     /// <summary>Checks all connection-level frames, and clears the dirty flag if none is due.</summary>
@@ -34,12 +34,12 @@ internal sealed partial class StreamSet
     {
         if (_connectionFramesMayBeDue && AreConnectionFramesDue())
             WriteConnectionFrames(ref writer, ref sent, clock);
-        while (_control.First is { } node && TryWriteControl(node.Value, ref writer, ref sent, clock))
+        while (_controlStreams.First is { } node && TryWriteControl(node.Value, ref writer, ref sent, clock))
             Unlink(node);
-        while (_urgent.First is { } node && TryWriteStream(node.Value, ref writer, ref sent))
+        while (_retransmitStreams.First is { } node && TryWriteStream(node.Value, ref writer, ref sent))
         {
         }
-        while (_sendCredit.Available > 0 && _new.First is { } node && TryWriteStream(node.Value, ref writer, ref sent))
+        while (_sendCredit.Available > 0 && _newDataStreams.First is { } node && TryWriteStream(node.Value, ref writer, ref sent))
         {
         }
         ReportBlocked();
@@ -62,7 +62,7 @@ internal sealed partial class StreamSet
         }
         var released = send.OnAcknowledged(frame);
         _unacknowledged -= released;
-        if (stream.UrgentNode.List is not null)
+        if (stream.RetransmitNode.List is not null)
             Schedule(stream);   // a late ACK may cancel a pending retransmission
         if (send.WantsAcknowledged && send.IsAllAcknowledged)
         {
@@ -88,7 +88,7 @@ internal sealed partial class StreamSet
                 _maxDataLost |= frame.Offset == _receiveCredit.Limit;
                 return;
             case SentFrameKind.DataBlocked:
-                _dataBlockedPending |= frame.Offset == _sendCredit.Limit && _new.Count > 0 && _sendCredit.Available == 0;
+                _dataBlockedPending |= frame.Offset == _sendCredit.Limit && _newDataStreams.Count > 0 && _sendCredit.Available == 0;
                 return;
             case SentFrameKind.MaxStreams:
                 _remoteStreams[frame.Id].UpdateWanted |= frame.Offset == _remoteStreams[frame.Id].Limit;
@@ -222,7 +222,7 @@ internal sealed partial class StreamSet
         _sendCredit.Use(newBytes);
         sent.Add(record);
         if (newBytes > 0)
-            Unlink(stream.NewNode);
+            Unlink(stream.NewDataNode);
         Schedule(stream);
         if (newBytes > 0 && send.WantsWritable)
             RaiseWritable(stream);
@@ -235,18 +235,18 @@ internal sealed partial class StreamSet
     private void Schedule(StreamState stream)
     {
         var send = stream.Send!;   // only called for sending streams
-        if (send.HasUrgent)
-            Link(_urgent, stream.UrgentNode);
+        if (send.HasRetransmissionOrFin)
+            Link(_retransmitStreams, stream.RetransmitNode);
         else
-            Unlink(stream.UrgentNode);
-        if (send.HasNew)
+            Unlink(stream.RetransmitNode);
+        if (send.HasNewData)
         {
-            Link(_new, stream.NewNode);
+            Link(_newDataStreams, stream.NewDataNode);
             ReportBlocked();
         }
         else
         {
-            Unlink(stream.NewNode);
+            Unlink(stream.NewDataNode);
             if (send.TryReportBlocked())
                 AddControl(stream, StreamControl.StreamDataBlocked);
         }
@@ -258,14 +258,14 @@ internal sealed partial class StreamSet
     /// </summary>
     private void ReportBlocked()
     {
-        if (_new.Count > 0 && _sendCredit.TryReportBlocked())
+        if (_newDataStreams.Count > 0 && _sendCredit.TryReportBlocked())
             _dataBlockedPending = _connectionFramesMayBeDue = true;
     }
 
     private void AddControl(StreamState stream, StreamControl control)
     {
         stream.Control |= control;
-        Link(_control, stream.ControlNode);
+        Link(_controlStreams, stream.ControlNode);
     }
 
     private static void ClearControl(StreamState stream, StreamControl control)

@@ -162,9 +162,9 @@ internal sealed partial class StreamSet : IDisposable
         }
         _streams.Clear();
         _lastFound = null;
-        _control.Clear();
-        _urgent.Clear();
-        _new.Clear();
+        _controlStreams.Clear();
+        _retransmitStreams.Clear();
+        _newDataStreams.Clear();
         _memoryWaiters.Clear();
         _unacknowledged = 0;
     }
@@ -255,8 +255,8 @@ internal sealed partial class StreamSet : IDisposable
         _growthBudget += stream.Receive?.Growth ?? 0;
         stream.Control = StreamControl.None;
         Unlink(stream.ControlNode);
-        Unlink(stream.UrgentNode);
-        Unlink(stream.NewNode);
+        Unlink(stream.RetransmitNode);
+        Unlink(stream.NewDataNode);
         Unlink(stream.MemoryNode);
         if (_lastFound == stream)
             _lastFound = null;

@@ -23,8 +23,8 @@ internal sealed class StreamState
         Send = send;
         Receive = receive;
         ControlNode = new LinkedListNode<StreamState>(this);
-        UrgentNode = new LinkedListNode<StreamState>(this);
-        NewNode = new LinkedListNode<StreamState>(this);
+        RetransmitNode = new LinkedListNode<StreamState>(this);
+        NewDataNode = new LinkedListNode<StreamState>(this);
         MemoryNode = new LinkedListNode<StreamState>(this);
     }
 
@@ -43,10 +43,10 @@ internal sealed class StreamState
     public LinkedListNode<StreamState> ControlNode { get; }
 
     /// <summary>The node in the list of streams that have lost data or only a FIN to send.</summary>
-    public LinkedListNode<StreamState> UrgentNode { get; }
+    public LinkedListNode<StreamState> RetransmitNode { get; }
 
     /// <summary>The node in the round-robin list of streams with new data.</summary>
-    public LinkedListNode<StreamState> NewNode { get; }
+    public LinkedListNode<StreamState> NewDataNode { get; }
 
     /// <summary>The node in the list of writers that wait for connection buffer space.</summary>
     public LinkedListNode<StreamState> MemoryNode { get; }

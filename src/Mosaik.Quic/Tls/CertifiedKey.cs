@@ -42,9 +42,9 @@ internal sealed class CertifiedKey
             if (SchemeOf(loaded) != scheme)
                 return false;
             using var rsa = loaded.GetRSAPublicKey();
-            using var curve = loaded.GetECDsaPublicKey();
+            using var ecdsa = loaded.GetECDsaPublicKey();
             return rsa?.VerifyData(data, signature, HashOf(scheme), RSASignaturePadding.Pss)
-                ?? curve!.VerifyData(data, signature, HashOf(scheme), DSASignatureFormat.Rfc3279DerSequence);   // not RSA, so ECDSA
+                ?? ecdsa!.VerifyData(data, signature, HashOf(scheme), DSASignatureFormat.Rfc3279DerSequence);   // not RSA, so ECDSA
         }
         catch (Exception e) when (e is CryptographicException or PlatformNotSupportedException)
         {
@@ -56,9 +56,9 @@ internal sealed class CertifiedKey
     public byte[] Sign(ReadOnlySpan<byte> data)
     {
         using var rsa = _certificate.GetRSAPrivateKey();
-        using var curve = _certificate.GetECDsaPrivateKey();
+        using var ecdsa = _certificate.GetECDsaPrivateKey();
         return rsa?.SignData(data, HashOf(Scheme), RSASignaturePadding.Pss)
-            ?? curve!.SignData(data, HashOf(Scheme), DSASignatureFormat.Rfc3279DerSequence);    // not RSA, so ECDSA
+            ?? ecdsa!.SignData(data, HashOf(Scheme), DSASignatureFormat.Rfc3279DerSequence);    // not RSA, so ECDSA
     }
 
     private static HashAlgorithmName HashOf(ushort scheme) => scheme == P384 ? HashAlgorithmName.SHA384 : HashAlgorithmName.SHA256;
@@ -66,7 +66,7 @@ internal sealed class CertifiedKey
     private static ushort? SchemeOf(X509Certificate2 certificate)
     {
         using var rsa = certificate.GetRSAPublicKey();
-        using var curve = certificate.GetECDsaPublicKey();
-        return rsa is not null ? RsaPss : curve?.KeySize switch { 256 => P256, 384 => P384, _ => null };
+        using var ecdsa = certificate.GetECDsaPublicKey();
+        return rsa is not null ? RsaPss : ecdsa?.KeySize switch { 256 => P256, 384 => P384, _ => null };
     }
 }

@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Tls;
 internal ref struct ClientHello
 {
     /// <summary>All fields before the extensions. A second ClientHello must repeat these bytes exactly.</summary>
-    internal ReadOnlySpan<byte> Fixed { get; private set; }
+    internal ReadOnlySpan<byte> FixedFields { get; private set; }
 
     internal ReadOnlySpan<byte> Random { get; private set; }
 
@@ -36,7 +36,7 @@ internal ref struct ClientHello
         {
             return false;
         }
-        hello.Fixed = body[..^(extensions.Length + 2)];
+        hello.FixedFields = body[..^(extensions.Length + 2)];
         hello.Random = random;
         hello.SessionId = sessionId;
         hello.CipherSuites = suites;
@@ -49,8 +49,8 @@ internal ref struct ClientHello
     /// Whether <paramref name="second"/> differs from this hello only as permitted after HelloRetryRequest: in key_share, cookie,
     /// pre_shared_key and early_data (RFC 8446 §4.1.2). Both extension blocks must already be validated.
     /// </summary>
-    internal readonly bool IsRepeatedBy(ClientHello second) =>
-        Fixed.SequenceEqual(second.Fixed) && SameExtensions(Extensions, second.Extensions);
+    internal readonly bool IsValidSecondHello(ClientHello second) =>
+        FixedFields.SequenceEqual(second.FixedFields) && SameExtensions(Extensions, second.Extensions);
 
     /// <summary>Reads a vector of 16-bit values with a two-byte length prefix. Returns false if it is malformed or empty.</summary>
     internal static bool TryReadNumbers(ReadOnlySpan<byte> extension, out ReadOnlySpan<byte> numbers)

@@ -234,7 +234,7 @@ internal sealed partial class TlsClientHandshake
     {
         _state = State.CertificateVerify;
         if (!HasRawKeys)
-            return HandleCertificates(message);
+            return HandleX509Certificate(message);
         // RFC 8446 §4.4.2.4: an empty Certificate message from the server causes a decode_error alert.
         if (!HandleCertificate(message, TlsAlert.DecodeError, out var key))
             return false;
@@ -251,7 +251,7 @@ internal sealed partial class TlsClientHandshake
 
     private bool HandleServerCertificateVerify(ReadOnlySpan<byte> message)
     {
-        if (!(HasRawKeys ? HandleCertificateVerify(message, isServer: true) : HandleCertifiedSignature(message)))
+        if (!(HasRawKeys ? HandleCertificateVerify(message, isServer: true) : HandleX509CertificateVerify(message)))
             return false;
         _state = State.Finished;
         return true;

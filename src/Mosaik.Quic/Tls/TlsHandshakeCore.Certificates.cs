@@ -4,7 +4,7 @@ namespace Mosaik.Quic.Tls;
 internal abstract partial class TlsHandshakeCore
 {
     /// <summary>Stores the server's certificate chain. The chain's length is bounded by the maximum message size.</summary>
-    private protected bool HandleCertificates(ReadOnlySpan<byte> message)
+    private protected bool HandleX509Certificate(ReadOnlySpan<byte> message)
     {
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
         if (!reader.TryReadVector8(out var context) || !reader.TryReadVector24(out var list) || !reader.IsEmpty || list.IsEmpty)
@@ -26,7 +26,7 @@ internal abstract partial class TlsHandshakeCore
     }
 
     /// <summary>Verifies the transcript signature with the leaf certificate's public key.</summary>
-    private protected bool HandleCertifiedSignature(ReadOnlySpan<byte> message)
+    private protected bool HandleX509CertificateVerify(ReadOnlySpan<byte> message)
     {
         var reader = new TlsReader(message[TlsConstants.HeaderLength..]);
         if (!reader.TryReadUInt16(out var scheme) || !reader.TryReadVector16(out var signature) || !reader.IsEmpty)

@@ -60,7 +60,7 @@ internal sealed partial class TlsServerHandshake
     // After HelloRetryRequest, the client must repeat its hello with a different key share.
     private bool IsSameHello(ClientHello second) =>
         ClientHello.TryParse(_firstHello.AsSpan(TlsConstants.HeaderLength), out var first)
-        && first.IsRepeatedBy(second);
+        && first.IsValidSecondHello(second);
 
     private bool Find(ClientHello hello, ushort type, out ReadOnlySpan<byte> data) =>
         TlsExtensions.TryFind(hello.Extensions, type, out data)

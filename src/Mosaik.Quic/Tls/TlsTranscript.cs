@@ -10,7 +10,7 @@ namespace Mosaik.Quic.Tls;
 internal sealed class TlsTranscript : IDisposable
 {
     private IncrementalHash? _hash;
-    private ReadOnlyMemory<byte> _waiting;
+    private ReadOnlyMemory<byte> _bufferedHello;
 
     /// <summary>Whether the hash algorithm has been selected.</summary>
     internal bool IsSelected => _hash is not null;
@@ -22,14 +22,14 @@ internal sealed class TlsTranscript : IDisposable
         _hash ?? throw new InvalidOperationException("The transcript hash algorithm has not been selected yet.");
 
     /// <summary>Buffers a client's first ClientHello until the hash algorithm is selected.</summary>
-    internal void AppendBeforeSelection(ReadOnlyMemory<byte> message) => _waiting = message;
+    internal void AppendBeforeSelection(ReadOnlyMemory<byte> message) => _bufferedHello = message;
 
     /// <summary>Selects the hash algorithm and hashes the buffered ClientHello.</summary>
     internal void Select(CipherSuite suite)
     {
         _hash = IncrementalHash.CreateHash(suite.Hash);
-        _hash.AppendData(_waiting.Span);
-        _waiting = default;
+        _hash.AppendData(_bufferedHello.Span);
+        _bufferedHello = default;
     }
 
     /// <summary>Adds a whole message with its header.</summary>

@@ -52,13 +52,13 @@ internal static class ArrivalPolicy
 
     /// <summary>Returns the remaining cooldown after a reader has run.</summary>
     /// <param name="cooldown">The previous remaining cooldown; negative if it has expired.</param>
-    /// <param name="run">How long the reader ran.</param>
-    public static TimeSpan CooldownAfter(TimeSpan cooldown, TimeSpan run)
+    /// <param name="runTime">How long the reader ran.</param>
+    public static TimeSpan CooldownAfter(TimeSpan cooldown, TimeSpan runTime)
     {
-        if (run <= SlowReaderThreshold)
+        if (runTime <= SlowReaderThreshold)
             return cooldown;
         // Count at most MaxBlockingTime, because a replacement thread is receiving after that time.
-        var blocked = run < MaxBlockingTime ? run : MaxBlockingTime;
+        var blocked = runTime < MaxBlockingTime ? runTime : MaxBlockingTime;
         return (cooldown > TimeSpan.Zero ? cooldown : TimeSpan.Zero) + (blocked * CooldownFactor);
     }
 }

@@ -17,7 +17,7 @@ internal ref struct Frame
     internal ulong First;
     internal ulong Second;
     internal ulong Third;
-    internal ReadOnlySpan<byte> More;
+    internal ReadOnlySpan<byte> ExtraData;
 
     /// <summary>The frame type. All STREAM variants map to <see cref="FrameType.Stream"/>.</summary>
     public FrameType Type { get; internal set; }
@@ -78,7 +78,7 @@ internal ref struct Frame
     public readonly ConnectionId ConnectionId => new(Data);
 
     /// <summary>NEW_CONNECTION_ID: the 16-byte reset token of the id.</summary>
-    public readonly ReadOnlySpan<byte> StatelessResetToken => More;
+    public readonly ReadOnlySpan<byte> StatelessResetToken => ExtraData;
 
     /// <summary>PATH_CHALLENGE, PATH_RESPONSE: the eight bytes, big-endian.</summary>
     public readonly ulong PathData => First;
@@ -96,7 +96,7 @@ internal ref struct Frame
     public readonly int AckRangeCount => Number;
 
     /// <summary>ACK: the ranges, newest first.</summary>
-    public readonly AckRangeEnumerator AckRanges => new(First, Third, More);
+    public readonly AckRangeEnumerator AckRanges => new(First, Third, ExtraData);
 
     /// <summary>ACK of type 0x03: the ECN counts.</summary>
     public readonly EcnCounts EcnCounts

@@ -157,7 +157,7 @@ internal ref struct FrameReader
         _frame.Second = delay;
         _frame.Third = first;
         _frame.Number = (int)count + 1;
-        _frame.More = _payload[start.._position];
+        _frame.ExtraData = _payload[start.._position];
         if (_frame.Type != FrameType.AckEcn)
             return true;
         start = _position;
@@ -222,7 +222,7 @@ internal ref struct FrameReader
         _frame.First = sequence;
         _frame.Second = retirePriorTo;
         _frame.Data = _payload.Slice(_position, length);
-        _frame.More = _payload.Slice(_position + length, TokenLength);
+        _frame.ExtraData = _payload.Slice(_position + length, TokenLength);
         _position += length + TokenLength;
         return true;
     }

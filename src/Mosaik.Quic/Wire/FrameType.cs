@@ -57,7 +57,7 @@ internal static class FrameTypes
     private const byte Handshake = 1 << (int)PacketType.Handshake;
     private const byte OneRtt = 1 << (int)PacketType.OneRtt;
     private const byte Everywhere = Initial | Handshake | ZeroRtt | OneRtt;
-    private const byte NotEarly = Initial | Handshake | OneRtt;
+    private const byte AllButZeroRtt = Initial | Handshake | OneRtt;
     private const byte Application = ZeroRtt | OneRtt;
 
     /// <summary>One byte per frame type: a bit for each packet type that may carry it.</summary>
@@ -65,11 +65,11 @@ internal static class FrameTypes
     [
         Everywhere,     // 0x00 PADDING
         Everywhere,     // 0x01 PING
-        NotEarly,       // 0x02 ACK
-        NotEarly,       // 0x03 ACK with ECN counts
+        AllButZeroRtt,       // 0x02 ACK
+        AllButZeroRtt,       // 0x03 ACK with ECN counts
         Application,    // 0x04 RESET_STREAM
         Application,    // 0x05 STOP_SENDING
-        NotEarly,       // 0x06 CRYPTO
+        AllButZeroRtt,       // 0x06 CRYPTO
         OneRtt,         // 0x07 NEW_TOKEN
         Application, Application, Application, Application,     // 0x08–0x0f STREAM
         Application, Application, Application, Application,

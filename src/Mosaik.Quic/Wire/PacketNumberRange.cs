@@ -16,7 +16,7 @@ internal ref struct AckRangeEnumerator
     private ulong _nextLargest;
     private ulong _nextLength;
     private int _position;
-    private bool _hasNext;
+    private bool _isFirstRange;
 
     /// <summary>Enumerates the first range [largest − firstLength, largest] and then the (gap, length) pairs.</summary>
     internal AckRangeEnumerator(ulong largest, ulong firstLength, ReadOnlySpan<byte> ranges)
@@ -24,7 +24,7 @@ internal ref struct AckRangeEnumerator
         _ranges = ranges;
         _nextLargest = largest;
         _nextLength = firstLength;
-        _hasNext = true;
+        _isFirstRange = true;
     }
 
     public readonly PacketNumberRange Current => new(_smallest, _nextLargest);
@@ -32,7 +32,7 @@ internal ref struct AckRangeEnumerator
     /// <summary>Moves to the next older range.</summary>
     public bool MoveNext()
     {
-        if (!_hasNext)
+        if (!_isFirstRange)
         {
             if (_position >= _ranges.Length || !VarInt.TryRead(_ranges, ref _position, out var gap)
                 || !VarInt.TryRead(_ranges, ref _position, out _nextLength))
@@ -41,7 +41,7 @@ internal ref struct AckRangeEnumerator
             }
             _nextLargest = _smallest - gap - 2;   // RFC 9000 §19.3.1
         }
-        _hasNext = false;
+        _isFirstRange = false;
         _smallest = _nextLargest - _nextLength;
         return true;
     }

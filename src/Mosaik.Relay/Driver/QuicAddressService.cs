@@ -29,7 +29,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
     }
 
     /// <summary>The number of requests answered.</summary>
-    public long Answered => Volatile.Read(ref _answered);
+    public long RequestsAnswered => Volatile.Read(ref _answered);
 
     /// <summary>
     /// Starts listening, or returns null if the port is disabled or cannot be bound. That is not fatal: the service is optional, and

@@ -29,7 +29,7 @@ internal static class RelayDialer
                 socket.Options.RemoteCertificateValidationCallback = validation;
             if (options.Relay.IsLoopback)
                 socket.Options.Proxy = null; // a proxy cannot reach this host's loopback address
-            await socket.ConnectAsync(RelayUrl.SocketOf(options.Relay), cancellationToken).ConfigureAwait(false);
+            await socket.ConnectAsync(RelayUrl.GetWebSocketUrl(options.Relay), cancellationToken).ConfigureAwait(false);
             return socket.SubProtocol == Protocol
                 ? socket
                 : throw new WebSocketException(

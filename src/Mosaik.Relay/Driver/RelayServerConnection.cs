@@ -21,7 +21,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     /// The idle timeout between HTTP requests. It is longer than the timeouts of common reverse proxies, so that the proxy closes the
     /// connection first. Otherwise the relay could close a connection just as the proxy sends a request on it.
     /// </summary>
-    private static readonly TimeSpan KeepAlive = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan HttpIdleTimeout = TimeSpan.FromMinutes(3);
 
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
 
@@ -110,7 +110,7 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
                 await _stream.WriteAsync(response.Write(closeAfterResponse, request?.Method != "HEAD"), deadline.Token).ConfigureAwait(false);
                 if (closeAfterResponse || response.Protocol is not null)
                     return response.Protocol;
-                wait = KeepAlive;
+                wait = HttpIdleTimeout;
             }
         }
         finally

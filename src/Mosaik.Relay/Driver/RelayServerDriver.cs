@@ -78,7 +78,7 @@ internal sealed class RelayServerDriver : IAsyncDisposable
     public int? AddressPort => _stunServices.Count > 0 ? _stunServices[0].Port : null;
 
     /// <summary>The number of STUN and QUIC address requests answered.</summary>
-    public long AddressRequestsAnswered => _stunServices.Sum(static s => s.Answered) + (_quicAddresses?.Answered ?? 0);
+    public long AddressRequestsAnswered => _stunServices.Sum(static s => s.RequestsAnswered) + (_quicAddresses?.RequestsAnswered ?? 0);
 
     public int ConnectedNodes => Read(static (core, _) => core.Nodes);
 

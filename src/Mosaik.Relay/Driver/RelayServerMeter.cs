@@ -28,7 +28,7 @@ internal sealed class RelayServerMeter : IDisposable
 
     private static Measurement<long>[] Dropped(RelayServerCounters counters) =>
     [
-        new(counters.Unknown, new KeyValuePair<string, object?>("reason", "unknown")),
+        new(counters.UnknownDestination, new KeyValuePair<string, object?>("reason", "unknown")),
         new(counters.Overflowed, new KeyValuePair<string, object?>("reason", "overflow")),
         new(counters.Malformed, new KeyValuePair<string, object?>("reason", "malformed")),
     ];

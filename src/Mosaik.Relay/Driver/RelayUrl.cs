@@ -8,10 +8,10 @@ namespace Mosaik.Relay.Driver;
 internal static class RelayUrl
 {
     /// <summary>Returns the WebSocket URL.</summary>
-    public static Uri SocketOf(Uri relay) => Of(relay, IsSecure(relay) ? Uri.UriSchemeWss : Uri.UriSchemeWs, "/relay");
+    public static Uri GetWebSocketUrl(Uri relay) => Of(relay, IsSecure(relay) ? Uri.UriSchemeWss : Uri.UriSchemeWs, "/relay");
 
     /// <summary>Returns the URL for latency probes, whose response has no body.</summary>
-    public static Uri PingOf(Uri relay) => Of(relay, IsSecure(relay) ? Uri.UriSchemeHttps : Uri.UriSchemeHttp, "/ping");
+    public static Uri GetPingUrl(Uri relay) => Of(relay, IsSecure(relay) ? Uri.UriSchemeHttps : Uri.UriSchemeHttp, "/ping");
 
     /// <summary>Returns a relay's base URL, using the host name in its certificate if there is one.</summary>
     /// <param name="endPoint">The endpoint on which the relay listens.</param>

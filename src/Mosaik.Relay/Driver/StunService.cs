@@ -35,7 +35,7 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
     public int Port => _socket.LocalEndPoint.Port;
 
     /// <summary>How many requests were answered.</summary>
-    public long Answered => Volatile.Read(ref _answered);
+    public long RequestsAnswered => Volatile.Read(ref _answered);
 
     /// <inheritdoc/>
     public void OnReceived(ReceivedDatagrams datagrams)
@@ -67,8 +67,8 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
 
     private void Send(int length, ReceivedDatagrams request)
     {
-        var answer = new OutgoingDatagrams(_response.AsSpan(0, length), length, request.Remote, Ecn.NotEct) { LocalAddress = request.LocalAddress };
-        if (_socket.Send(answer) == DatagramSendResult.Sent) // no retry: the client repeats its request
+        var response = new OutgoingDatagrams(_response.AsSpan(0, length), length, request.Remote, Ecn.NotEct) { LocalAddress = request.LocalAddress };
+        if (_socket.Send(response) == DatagramSendResult.Sent) // no retry: the client repeats its request
             Interlocked.Increment(ref _answered);
     }
 }

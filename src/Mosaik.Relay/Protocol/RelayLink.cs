@@ -13,7 +13,7 @@ namespace Mosaik.Relay.Protocol;
 internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, TimeSpan pingAfterIdle, TimeSpan writeTimeout)
 {
     // The capacity of the control frame queue. If a peer sends pings faster than it reads the pongs, the excess pongs are dropped.
-    private const int MaxControl = 16;
+    private const int MaxControlFrames = 16;
 
     private const int MaxMalformed = 16;
 
@@ -58,7 +58,7 @@ internal sealed class RelayLink(RelaySendQueue datagrams, RandomSource random, T
     /// <summary>Queues a control frame, which has priority over datagrams.</summary>
     public void SendControl(ReadOnlySpan<byte> frame)
     {
-        if (_control.Count < MaxControl)
+        if (_control.Count < MaxControlFrames)
             _control.Enqueue(RelayMessage.Of(frame));
     }
 

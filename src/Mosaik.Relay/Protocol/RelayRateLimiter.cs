@@ -6,13 +6,13 @@ internal sealed class RelayRateLimiter(int bytesPerSecond)
 {
     private static readonly TimeSpan Burst = TimeSpan.FromSeconds(1);
 
-    private TimeSpan _paidUntil = -Burst;
+    private TimeSpan _nextReadAt = -Burst;
 
     /// <summary>Accounts for received bytes.</summary>
     /// <returns>How long to wait before more is read.</returns>
     public TimeSpan Consume(int bytes, TimeSpan now)
     {
-        _paidUntil = (_paidUntil > now - Burst ? _paidUntil : now - Burst) + TimeSpan.FromSeconds((double)bytes / bytesPerSecond);
-        return _paidUntil > now ? _paidUntil - now : TimeSpan.Zero;
+        _nextReadAt = (_nextReadAt > now - Burst ? _nextReadAt : now - Burst) + TimeSpan.FromSeconds((double)bytes / bytesPerSecond);
+        return _nextReadAt > now ? _nextReadAt - now : TimeSpan.Zero;
     }
 }

@@ -14,8 +14,8 @@ namespace Mosaik.Relay.Protocol;
 internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, int? bytesPerSecond = null)
 {
     private static readonly TimeSpan TimeoutCheckInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan RestartIn = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan RestartFor = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ReconnectDelay = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxRestartDuration = TimeSpan.FromSeconds(10);
 
     private readonly Dictionary<RelayId, RelayServerClient> _active = [];
     private readonly HashSet<RelayServerClient> _clients = [];
@@ -152,7 +152,7 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
     {
         foreach (var client in _clients)
         {
-            client.Link.SendControl(RelayFrameWriter.Restarting(RestartIn, RestartFor));
+            client.Link.SendControl(RelayFrameWriter.Restarting(ReconnectDelay, MaxRestartDuration));
             client.IsClosing = true;
             client.Connection.Wake();
         }
@@ -179,7 +179,7 @@ internal sealed class RelayServerCore(RandomSource random, long maxQueuedBytes, 
     {
         if (!_active.TryGetValue(RelayId.Of(frame.Id), out var to) || to.IsClosing)
         {
-            Counters.Unknown++;
+            Counters.UnknownDestination++;
             message.Release();
             return;
         }

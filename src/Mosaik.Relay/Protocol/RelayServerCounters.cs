@@ -10,7 +10,7 @@ internal sealed class RelayServerCounters
     public long Bytes { get; set; }
 
     /// <summary>The number of frames dropped because the destination was not connected.</summary>
-    public long Unknown { get; set; }
+    public long UnknownDestination { get; set; }
 
     /// <summary>The number of frames dropped because the destination's queue was full.</summary>
     public long Overflowed { get; set; }

@@ -31,7 +31,7 @@ internal sealed class Server(PeerInfo peer, string description, bool isLocal) : 
     public Task ProbeAsync(ServerProbe probe, CancellationToken stopping)
     {
         _probe = probe;
-        return TaskScheduler.Default.StartForApplication(async () =>
+        return TaskScheduler.Default.StartApplicationCode(async () =>
         {
             using var linked = CancellationTokenSource.CreateLinkedTokenSource(_disposed.Token, stopping);
             await probe.RunAsync(linked.Token).ConfigureAwait(false);

@@ -17,7 +17,7 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
 
     private ProtocolListener? _listener;
 
-    private Network Network => provider.GetService<Network>() ?? throw ServiceDirectory.NoNode();
+    private Network Network => provider.GetService<Network>() ?? throw ServiceDirectory.CreateMissingNodeException();
 
     /// <summary>Announces after startup, because the web server does not know its ports earlier.</summary>
     public Task StartedAsync(CancellationToken cancellationToken)
@@ -28,7 +28,7 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
             await foreach (var heartbeat in link.ReadAllAsync(stop).ConfigureAwait(false))
                 await link.SendAsync(heartbeat, stop).ConfigureAwait(false);
         });
-        Network.Discovery.Describe(ServiceOffer.Description, text);
+        Network.Discovery.Describe(ServiceOffer.DescriptionKey, text);
         return Task.CompletedTask;
     }
 
@@ -37,7 +37,7 @@ internal sealed class ServiceAnnouncer(IServiceProvider provider, IEnumerable<Se
         if (Interlocked.Exchange(ref _listener, null) is not { } listener)
             return;
         var hasClients = listener.LinkCount > 0;
-        Network.Discovery.Describe(ServiceOffer.Description, null);
+        Network.Discovery.Describe(ServiceOffer.DescriptionKey, null);
         await listener.DisposeAsync().ConfigureAwait(false);
         if (hasClients)
             await new Signal().WaitAsync(GracePeriod, CancellationToken.None).ConfigureAwait(false);

@@ -34,14 +34,14 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
 
     public ServiceDirectory(IServiceProvider provider, ILoggerFactory loggers)
     {
-        _network = provider.GetService<Network>() ?? throw NoNode();
+        _network = provider.GetService<Network>() ?? throw CreateMissingNodeException();
         _logger = loggers.CreateLogger("Mosaik.ServiceDiscovery");
         var watching = WatchCatalogAsync();
         lock (_lock)
             _tasks.Add(watching);
     }
 
-    public static InvalidOperationException NoNode() => new(
+    public static InvalidOperationException CreateMissingNodeException() => new(
         "Mosaik service discovery requires a Mosaik node. Call services.AddMosaik(\"network name\").");
 
     public bool TryCreateProvider(ServiceEndpointQuery query, [NotNullWhen(true)] out IServiceEndpointProvider? provider)
@@ -85,7 +85,7 @@ internal sealed class ServiceDirectory : IServiceEndpointProviderFactory, IAsync
             foreach (var id in update.Added.Concat(update.Updated).Concat(update.Removed).Append(update.Catalog.LocalId))
             {
                 var peer = update.Catalog.Get(id);
-                var text = peer?.Description(ServiceOffer.Description);
+                var text = peer?.Description(ServiceOffer.DescriptionKey);
                 if (_servers.TryGetValue(id, out var known) ? known.Matches(peer, text) : text is null)
                     continue;
                 hasChanged = true;

@@ -7,7 +7,7 @@ namespace Mosaik.ServiceDiscovery.Protocol;
 internal sealed record ServiceOffer(string Name, IReadOnlyList<Uri> Urls)
 {
     /// <summary>The key of the description in the peer entry.</summary>
-    public const string Description = "services/1";
+    public const string DescriptionKey = "services/1";
 
     public static bool IsName(string name) => name.Length > 0 && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
 

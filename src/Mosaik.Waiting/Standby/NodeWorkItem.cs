@@ -8,10 +8,10 @@ namespace Mosaik.Waiting;
 internal sealed class NodeWorkItem : IThreadPoolWorkItem
 {
     private IThreadPoolWorkItem? _work;
-    private int _posts;
+    private int _postCount;
     private int _isWatched;
-    private int _postsSeen;
-    private int _checks;
+    private int _postCountAtLastCheck;
+    private int _intervalsWaited;
 
     /// <summary>
     /// Stores work in the slot and queues the slot. While the slot is occupied, only the same work may be posted again, and it still runs
@@ -21,7 +21,7 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
     {
         if (Interlocked.Exchange(ref _work, work) is not null)
             return;
-        _posts++;
+        _postCount++;
         if (StarvationMonitor.IsStarved)
         {
             StandbyThread.Enqueue(this);
@@ -40,7 +40,7 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
     /// Called periodically by <see cref="StarvationMonitor"/>. Returns the number of check intervals for which the current work has been
     /// waiting, or null if the monitor should stop watching the slot.
     /// </summary>
-    public int? Check()
+    public int? CheckWaitTime()
     {
         if (Volatile.Read(ref _work) is null)
         {
@@ -51,8 +51,8 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
                 return null;
         }
 
-        var posts = Volatile.Read(ref _posts);
-        (_checks, _postsSeen) = (posts == _postsSeen ? _checks + 1 : 0, posts);
-        return _checks;
+        var posts = Volatile.Read(ref _postCount);
+        (_intervalsWaited, _postCountAtLastCheck) = (posts == _postCountAtLastCheck ? _intervalsWaited + 1 : 0, posts);
+        return _intervalsWaited;
     }
 }

@@ -17,17 +17,17 @@ internal static class StandbyThread
     /// The number of <see cref="ReplaceIfBlocked"/> calls to wait before replacing a thread that makes no progress but is not in a managed
     /// wait. Such a thread is probably only JIT-compiling or preempted.
     /// </summary>
-    private const int ChecksWhileRunning = 20;
+    private const int MaxChecksWithoutProgress = 20;
 
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
 
     // Also serves as the lock for the other fields. The queue needs no capacity limit, because its size is bounded by the nodes' pending
     // awaits, timers and tasks.
-    private static readonly Queue<IThreadPoolWorkItem> Work = new();
-    private static Thread? Owner;
-    private static int Threads;
+    private static readonly Queue<IThreadPoolWorkItem> WorkItems = new();
+    private static Thread? ActiveThread;
+    private static int ThreadCount;
     private static bool IsBusy;
-    private static int ChecksSinceAdvance;
+    private static int ChecksWithoutProgress;
 
     [ThreadStatic]
     private static bool IsStandby;
@@ -40,20 +40,20 @@ internal static class StandbyThread
     {
         get
         {
-            lock (Work)
-                return Work.Count > 0;
+            lock (WorkItems)
+                return WorkItems.Count > 0;
         }
     }
 
     public static void Enqueue(IThreadPoolWorkItem item)
     {
-        lock (Work)
+        lock (WorkItems)
         {
-            Work.Enqueue(item);
-            if (Owner is null)
+            WorkItems.Enqueue(item);
+            if (ActiveThread is null)
                 StartThread();
             else if (!IsBusy)
-                Monitor.Pulse(Work);
+                Monitor.Pulse(WorkItems);
         }
 
         StarvationMonitor.EnsureRunning();
@@ -65,10 +65,10 @@ internal static class StandbyThread
     /// </summary>
     public static void ReplaceIfBlocked()
     {
-        lock (Work)
+        lock (WorkItems)
         {
-            var limit = Owner?.ThreadState.HasFlag(ThreadState.WaitSleepJoin) == true ? 1 : ChecksWhileRunning;
-            if (IsBusy && ChecksSinceAdvance++ >= limit && Work.Count > 0 && Threads < MaxThreads)
+            var limit = ActiveThread?.ThreadState.HasFlag(ThreadState.WaitSleepJoin) == true ? 1 : MaxChecksWithoutProgress;
+            if (IsBusy && ChecksWithoutProgress++ >= limit && WorkItems.Count > 0 && ThreadCount < MaxThreads)
                 StartThread();
         }
     }
@@ -77,8 +77,8 @@ internal static class StandbyThread
     {
         var thread = new Thread(Run) { IsBackground = true, Name = "Mosaik standby" };
         thread.UnsafeStart();
-        (Owner, IsBusy) = (thread, false);
-        Threads++;
+        (ActiveThread, IsBusy) = (thread, false);
+        ThreadCount++;
     }
 
     private static void Run()
@@ -93,24 +93,24 @@ internal static class StandbyThread
     private static bool TryRunNext()
     {
         IThreadPoolWorkItem? item = null;
-        lock (Work)
+        lock (WorkItems)
         {
-            for (var isNeeded = true; Owner == Thread.CurrentThread && !Work.TryDequeue(out item);)
+            for (var isNeeded = true; ActiveThread == Thread.CurrentThread && !WorkItems.TryDequeue(out item);)
             {
                 IsBusy = false;
                 if (isNeeded)
-                    isNeeded = Monitor.Wait(Work, IdleTimeout);
+                    isNeeded = Monitor.Wait(WorkItems, IdleTimeout);
                 else
-                    Owner = null;
+                    ActiveThread = null;
             }
 
             if (item is null)
             {
-                Threads--;
+                ThreadCount--;
                 return false;
             }
 
-            (IsBusy, ChecksSinceAdvance) = (true, 0);
+            (IsBusy, ChecksWithoutProgress) = (true, 0);
         }
 
         item.Execute();

@@ -16,10 +16,10 @@ internal static class StarvationMonitor
     /// The number of check intervals that work may wait while the pool is still completing other items. If the pool completes nothing, one
     /// interval is enough to declare starvation.
     /// </summary>
-    private const int ChecksWhileBusy = 10;
+    private const int MaxWaitChecksOnBusyPool = 10;
 
     /// <summary>The number of checks that must find the pool making progress or idle before work is queued to the pool again.</summary>
-    private const int ChecksWhileStarved = 40;
+    private const int ChecksUntilRecovery = 40;
 
     /// <summary>
     /// The number of check intervals that a test item may wait in the pool's queue before <see cref="Stalled"/> is raised. Checks are
@@ -28,8 +28,8 @@ internal static class StarvationMonitor
     private const int ChecksUntilReport = 200;
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(25);
-    private static readonly ConcurrentQueue<NodeWorkItem> Added = new();
-    private static readonly List<NodeWorkItem> Waiting = [];
+    private static readonly ConcurrentQueue<NodeWorkItem> NewSlots = new();
+    private static readonly List<NodeWorkItem> WatchedSlots = [];
     private static readonly TimerThread.Entry NextCheck = new(Check);
     private static int IsRunning;
     private static int StarvedChecksLeft;
@@ -51,7 +51,7 @@ internal static class StarvationMonitor
     /// </summary>
     public static void Watch(NodeWorkItem item)
     {
-        Added.Enqueue(item);
+        NewSlots.Enqueue(item);
         EnsureRunning();
     }
 
@@ -67,17 +67,17 @@ internal static class StarvationMonitor
         var completed = ThreadPool.CompletedWorkItemCount;
         var isStuck = completed == CompletedByPool;
         CompletedByPool = completed;
-        if (CheckSlots() >= (isStuck ? 1 : ChecksWhileBusy))
-            Volatile.Write(ref StarvedChecksLeft, ChecksWhileStarved);
+        if (CheckSlots() >= (isStuck ? 1 : MaxWaitChecksOnBusyPool))
+            Volatile.Write(ref StarvedChecksLeft, ChecksUntilRecovery);
         else if (IsStarved && !(isStuck && ThreadPool.PendingWorkItemCount > 0))
             Volatile.Write(ref StarvedChecksLeft, StarvedChecksLeft - 1);
         if (IsStarved)
-            Waiting.ForEach(StandbyThread.Enqueue);
+            WatchedSlots.ForEach(StandbyThread.Enqueue);
         ProbePool();
         StandbyThread.ReplaceIfBlocked();
 
         Interlocked.Exchange(ref IsRunning, 0);
-        if (IsStarved || Waiting.Count > 0 || !Added.IsEmpty || StandbyThread.HasWork)
+        if (IsStarved || WatchedSlots.Count > 0 || !NewSlots.IsEmpty || StandbyThread.HasWork)
             EnsureRunning();
     }
 
@@ -90,7 +90,7 @@ internal static class StarvationMonitor
         if (Volatile.Read(ref IsProbeQueued))
         {
             if (++ProbeChecks == ChecksUntilReport)
-                StandbyThread.Enqueue(new Report());
+                StandbyThread.Enqueue(new StallNotification());
         }
         else if (IsStarved)
         {
@@ -102,23 +102,23 @@ internal static class StarvationMonitor
     /// <summary>Stops watching empty slots, and returns the longest wait of the remaining slots, in check intervals.</summary>
     private static int CheckSlots()
     {
-        for (var count = Added.Count; count > 0 && Added.TryDequeue(out var item); count--)
-            Waiting.Add(item);
+        for (var count = NewSlots.Count; count > 0 && NewSlots.TryDequeue(out var item); count--)
+            WatchedSlots.Add(item);
         var (kept, oldest) = (0, 0);
-        for (var i = 0; i < Waiting.Count; i++)
+        for (var i = 0; i < WatchedSlots.Count; i++)
         {
-            if (Waiting[i].Check() is { } checks)
-                (Waiting[kept++], oldest) = (Waiting[i], Math.Max(oldest, checks));
+            if (WatchedSlots[i].CheckWaitTime() is { } checks)
+                (WatchedSlots[kept++], oldest) = (WatchedSlots[i], Math.Max(oldest, checks));
         }
 
-        Waiting.RemoveRange(kept, Waiting.Count - kept);
+        WatchedSlots.RemoveRange(kept, WatchedSlots.Count - kept);
         return oldest;
     }
 
     /// <summary>
     /// Raises <see cref="Stalled"/> on the standby thread, because the handlers call loggers, which could block the timer thread.
     /// </summary>
-    private sealed class Report : IThreadPoolWorkItem
+    private sealed class StallNotification : IThreadPoolWorkItem
     {
         public void Execute() => Stalled?.Invoke(null, EventArgs.Empty);
     }

@@ -12,7 +12,7 @@ internal static class TimerThread
     // A binary min-heap of the scheduled entries. Also serves as the lock for all state.
     private static readonly List<Entry> Heap = [];
     private static bool IsStarted;
-    private static TimeSpan WakesAt;
+    private static TimeSpan NextWakeUp;
 
     private static TimeSpan Now => TimeProvider.System.GetElapsedTime(Epoch);
 
@@ -36,9 +36,9 @@ internal static class TimerThread
                 new Thread(Run) { IsBackground = true, Name = "Mosaik timers" }.UnsafeStart();
                 IsStarted = true;
             }
-            else if (due < WakesAt)
+            else if (due < NextWakeUp)
             {
-                WakesAt = due;
+                NextWakeUp = due;
                 Monitor.Pulse(Heap);
             }
         }
@@ -76,8 +76,8 @@ internal static class TimerThread
                 // Keep the planned wake-up time even if its entry was cancelled. Schedule wakes this thread only for an earlier due time,
                 // so timeouts that are repeatedly set and cancelled do not each cause a wake-up.
                 var next = Heap.Count > 0 && Heap[0].Due - now < MaxSleep ? Heap[0].Due : now + MaxSleep;
-                WakesAt = WakesAt > now && WakesAt < next ? WakesAt : next;
-                Monitor.Wait(Heap, (int)Math.Ceiling((WakesAt - now).TotalMilliseconds));
+                NextWakeUp = NextWakeUp > now && NextWakeUp < next ? NextWakeUp : next;
+                Monitor.Wait(Heap, (int)Math.Ceiling((NextWakeUp - now).TotalMilliseconds));
             }
 
             var first = Heap[0];

@@ -46,7 +46,7 @@ public abstract partial class CollectionReader
         return RetryAsync(Attempt(_ =>
         {
             exchange = new ValueExchange<TValue>(ValuesOf<TValue>(), expected, replacement);
-            exchange.TryTarget(read());
+            exchange.TryExpectStoredBytes(read());
             return encode(exchange.Expected, exchange.Replacement);
         }));
 
@@ -58,7 +58,7 @@ public abstract partial class CollectionReader
         async ValueTask<ReplyAt<bool>> RetryAsync(ValueTask<ReplyAt<bool>> first)
         {
             var outcome = await first.ConfigureAwait(false);
-            while (!outcome.Reply && exchange!.TryTarget(read())) // set by the first attempt
+            while (!outcome.Reply && exchange!.TryExpectStoredBytes(read())) // set by the first attempt
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 outcome = await Attempt(_ => encode(exchange.Expected, exchange.Replacement)).ConfigureAwait(false);

@@ -136,7 +136,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
         if (Instance.Gate is { IsOpen: false } gate)
-            await gate.PassAsync(default(Unit), static () => new ValueTask<Unit>(default(Unit)), _handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
+            await gate.RunWhenOpenAsync(default(Unit), static () => new ValueTask<Unit>(default(Unit)), _handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
         await Instance.Barrier.WaitAsync(_handle.Options.WriteTimeout, cancellationToken).ConfigureAwait(false);
         return State;
     }
@@ -204,7 +204,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
                 continue;
             }
 
-            if (before is null || !after.HasItemsOf(before))
+            if (before is null || !after.HasSameItemsAs(before))
             {
                 yield return (before, after);
                 before = after;
@@ -228,7 +228,7 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
 
     private ValueTask<T> AfterMigrationAsync<TArguments, T>(
         byte[] command, TArguments arguments, Func<byte[], byte[], RetrySettings, CancellationToken, ValueTask<T>> submit, RetrySettings retry, CancellationToken cancellationToken) =>
-        Instance.Gate!.PassAsync(arguments, () => submit(command, command, retry, cancellationToken), retry.Timeout, cancellationToken); // set while migrating
+        Instance.Gate!.RunWhenOpenAsync(arguments, () => submit(command, command, retry, cancellationToken), retry.Timeout, cancellationToken); // set while migrating
 
     private byte[] Encode<TArguments>(Func<TArguments, byte[]> encode, TArguments arguments) =>
         Encode(static (given, encode) => encode(given), encode, arguments);

@@ -145,9 +145,9 @@ public sealed partial class NetworkCollections
     private CollectionMachine CreateMachine(
         CollectionInstance instance, Func<CollectionCore> createCore, UniqueId signature, UniqueId sync, ulong? capacity)
     {
-        const int ReplayGuard = 10;
+        const int MaxRequestAgeInTtls = 10;
         var options = instance.Options.Sync;
-        var replica = new Replica(createCore(), _context.LocalId, _context.TimeProvider.GetUtcNow, ReplayGuard * options.SnapshotTtl)
+        var replica = new Replica(createCore(), _context.LocalId, _context.TimeProvider.GetUtcNow, MaxRequestAgeInTtls * options.SnapshotTtl)
         {
             History = instance.Options is { Safety.Digest: null, IsPlain: false }
                 ? new History(createCore, _context.LocalId, options, instance.Merger.Run) { Observer = instance.Options.Observer }

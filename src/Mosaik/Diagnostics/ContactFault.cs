@@ -28,7 +28,7 @@ internal sealed record ContactFault(ContactFaultKind Kind, string Target)
     /// <summary>Whether a configured peer cannot be found.</summary>
     public bool IsSeedFault => Kind is ContactFaultKind.NameNotResolved or ContactFaultKind.NoAnswer;
 
-    private string InParentheses => Detail.Length > 0 ? $" ({Detail})" : "";
+    private string DetailSuffix => Detail.Length > 0 ? $" ({Detail})" : "";
 
     /// <summary>Describes the cause and the fix in full sentences. In the text, "this node" is the node that recorded the fault.</summary>
     public string Describe() => Kind switch
@@ -37,8 +37,8 @@ internal sealed record ContactFault(ContactFaultKind Kind, string Target)
         ContactFaultKind.PeerHasNoKey => $"The node at {Target} has no network key, and this node has one. Set the same Mosaik:Key on all nodes.",
         ContactFaultKind.KeyRequired => $"The node at {Target} requires a network key, and this node has none. Set the same Mosaik:Key on all nodes.",
         ContactFaultKind.CallerRefused => $"This node refused a connection from {Target}, which does not have the same network key (Mosaik:Key).",
-        ContactFaultKind.NameNotResolved => $"The peer name {Target} does not resolve{InParentheses}. Correct Mosaik:Peers or the DNS record.",
-        ContactFaultKind.NoAnswer => $"No node answers at the configured peer {Target}{InParentheses}. Check the port in Mosaik:Peers, and that UDP is allowed.",
+        ContactFaultKind.NameNotResolved => $"The peer name {Target} does not resolve{DetailSuffix}. Correct Mosaik:Peers or the DNS record.",
+        ContactFaultKind.NoAnswer => $"No node answers at the configured peer {Target}{DetailSuffix}. Check the port in Mosaik:Peers, and that UDP is allowed.",
         ContactFaultKind.DifferentNetwork => $"The node at {Target} uses a different network name. Use the same name on all nodes, or correct Mosaik:Peers.",
         ContactFaultKind.IdentityCopied => $"A process at {Target} that started later uses this node's identity. Give that process an empty data directory, or its own Mosaik:Secret.",
         _ => $"A process at {Target} that started earlier uses this node's identity, so this node stays out of all groups. "

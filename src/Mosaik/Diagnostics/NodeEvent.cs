@@ -11,7 +11,7 @@ internal sealed record NodeEvent(NodeEventKind Kind, PeerId? Peer = null)
     public const int OutOfMemory = 256;
 
     /// <summary>The sequence number among the node's events, starting at 1.</summary>
-    public ulong Serial { get; init; }
+    public ulong Sequence { get; init; }
 
     /// <summary>The node's uptime at the time of the event.</summary>
     public TimeSpan At { get; init; }
@@ -20,7 +20,7 @@ internal sealed record NodeEvent(NodeEventKind Kind, PeerId? Peer = null)
     public string PeerName { get; init; } = "";
 
     /// <summary>A second node, such as the previous leader.</summary>
-    public PeerId? Other { get; init; }
+    public PeerId? OtherPeer { get; init; }
 
     /// <summary>The affected group or stream.</summary>
     public UniqueId? Subject { get; init; }

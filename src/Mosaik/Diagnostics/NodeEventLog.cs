@@ -19,7 +19,7 @@ internal sealed class NodeEventLog
 
     private readonly Lock _lock = new();
     private readonly List<NodeEvent> _events = [];
-    private ulong _serial;
+    private ulong _lastSequence;
 
     /// <summary>Whether an event is routine, and is therefore evicted first.</summary>
     public static bool IsRoutine(NodeEvent item) => item.Kind is NodeEventKind.Joined or NodeEventKind.Left or NodeEventKind.NewLeader;
@@ -31,7 +31,7 @@ internal sealed class NodeEventLog
     {
         lock (_lock)
         {
-            if (item.Kind == NodeEventKind.Left && LastOf(item, IsPresence) is { Kind: NodeEventKind.Joined } joined && item.At - joined.At < TransientTime)
+            if (item.Kind == NodeEventKind.Left && LastOf(item, IsLivenessEvent) is { Kind: NodeEventKind.Joined } joined && item.At - joined.At < TransientTime)
             {
                 // For a transient peer, drop the join event but keep the leave event. Without the leave event, a monitoring client that
                 // missed the peer's leave notification would report a crash.
@@ -45,28 +45,28 @@ internal sealed class NodeEventLog
                 return;
             if (_events.Count == Capacity)
                 _events.RemoveAt(_events.Count(IsRoutine) > Capacity / 2 ? _events.FindIndex(IsRoutine) : 0);
-            _events.Add(item with { Serial = ++_serial });
+            _events.Add(item with { Sequence = ++_lastSequence });
         }
     }
 
     /// <summary>Returns the events after a sequence number, oldest first.</summary>
-    public IReadOnlyList<NodeEvent> After(ulong serial)
+    public IReadOnlyList<NodeEvent> After(ulong sequence)
     {
         lock (_lock)
-            return serial >= _serial ? [] : [.. _events.Where(item => item.Serial > serial)];
+            return sequence >= _lastSequence ? [] : [.. _events.Where(item => item.Sequence > sequence)];
     }
 
-    private static bool IsPresence(NodeEventKind kind) => kind <= NodeEventKind.Back;
+    private static bool IsLivenessEvent(NodeEventKind kind) => kind <= NodeEventKind.Back;
 
-    private static bool IsPath(NodeEventKind kind) => kind is NodeEventKind.Relayed or NodeEventKind.Direct;
+    private static bool IsPathEvent(NodeEventKind kind) => kind is NodeEventKind.Relayed or NodeEventKind.Direct;
 
     private bool ShouldRecord(NodeEvent item) => item.Kind switch
     {
-        NodeEventKind.Left or NodeEventKind.Forgotten => LastOf(item, IsPresence)?.Kind != NodeEventKind.Left,
-        NodeEventKind.Silent => LastOf(item, IsPresence)?.Kind is null or NodeEventKind.Joined or NodeEventKind.Back,
-        NodeEventKind.Back => LastOf(item, IsPresence)?.Kind is NodeEventKind.Silent or NodeEventKind.Forgotten,
-        NodeEventKind.Relayed => LastOf(item, IsPath)?.Kind != NodeEventKind.Relayed,
-        NodeEventKind.Direct => LastOf(item, IsPath)?.Kind == NodeEventKind.Relayed,
+        NodeEventKind.Left or NodeEventKind.Forgotten => LastOf(item, IsLivenessEvent)?.Kind != NodeEventKind.Left,
+        NodeEventKind.Silent => LastOf(item, IsLivenessEvent)?.Kind is null or NodeEventKind.Joined or NodeEventKind.Back,
+        NodeEventKind.Back => LastOf(item, IsLivenessEvent)?.Kind is NodeEventKind.Silent or NodeEventKind.Forgotten,
+        NodeEventKind.Relayed => LastOf(item, IsPathEvent)?.Kind != NodeEventKind.Relayed,
+        NodeEventKind.Direct => LastOf(item, IsPathEvent)?.Kind == NodeEventKind.Relayed,
         NodeEventKind.NoQuorum or NodeEventKind.TooSlow or NodeEventKind.Undecodable or NodeEventKind.ClocksDiffer or NodeEventKind.OtherNetwork =>
             LastOf(item, kind => kind == item.Kind) is not { } last || item.At - last.At >= RepeatInterval,
         _ => true,

@@ -154,7 +154,7 @@ public sealed class NetworkDiscovery
     {
         ArgumentNullException.ThrowIfNull(address);
         if (address.Id != _driver.Node.Id)
-            _driver.Contacts.Expect([address.Id]);
+            _driver.InitialSync.Expect([address.Id]);
         return _driver.SyncWithAsync(address, cancellationToken);
     }
 

@@ -110,7 +110,7 @@ public partial class Group<TCommand, TQuery, TResult>
         var retry = RetrySettings.Of(options) with { Policy = RetryPolicy.Idempotent };
         var calls = _instance.Machine.Deduplication ?? throw new InvalidOperationException(
             $"Calls are deduplicated only if all members set GroupOptions.{nameof(GroupOptions.RepeatableCalls)} to true.");
-        var once = calls.Enter(id ?? UniqueId.Random(_groups.Context.Random));
+        var once = calls.AddWaiter(id ?? UniqueId.Random(_groups.Context.Random));
         try
         {
             var call = Submit(new ReadOnlySpan<TCommand>(in command), SubmitMode.Execute, retry, once, cancellationToken);
@@ -127,7 +127,7 @@ public partial class Group<TCommand, TQuery, TResult>
         }
         finally
         {
-            calls.Leave(once);
+            calls.RemoveWaiter(once);
         }
     }
 

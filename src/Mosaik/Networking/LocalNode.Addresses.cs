@@ -31,10 +31,10 @@ public sealed partial class LocalNode
     {
         lock (_lock)
         {
-            var hasNone = _awaitsRelay;
+            var wasWaiting = _awaitsRelay;
             _awaitsRelay = false;
             UpdateOnlineState();
-            return hasNone;
+            return wasWaiting;
         }
     }
 

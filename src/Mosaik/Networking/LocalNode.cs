@@ -389,7 +389,7 @@ public sealed partial class LocalNode
         });
         RecordOpened(connection);
         if (!isDialler)
-            _dialThrottle.OnSeen(connection.RemoteId); // after the update, so that woken attempts see the new address
+            _dialThrottle.OnInboundConnection(connection.RemoteId); // after the update, so that woken attempts see the new address
         if (!isDialler && remoteAddress is TransportAddress.Relay && Endpoint.LocalEndPoints.Count > 0)
             StartReverseDial(connection.RemoteId);
     }

@@ -103,7 +103,7 @@ public sealed class NetworkProtocols
             WireProtocol.Custom(protocol.Name, protocol.MaxMessageBytes),
             LinkLayouts.Of(protocol.Name, requests.Layout, responses.Layout),
             peer,
-            new Gate(_subsystem, protocol.Name, options.DialIf, options.Tickets),
+            new LinkAuthorizer(_subsystem, protocol.Name, options.DialIf, options.Tickets),
             protocol.DrainTimeout,
             cancellationToken).ConfigureAwait(false);
         return new Link<TRequest, TResponse>(link, requests, responses);

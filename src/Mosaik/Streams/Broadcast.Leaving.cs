@@ -32,7 +32,7 @@ public sealed partial class Broadcast<T> : ILingering
 
     private bool HasEnded => Volatile.Read(ref _hasEnded) != 0;
 
-    private bool AwaitsPeers => !HasEnded && (_participants.AwaitsFirstContact || _participants.Expected().Count > 0);
+    private bool AwaitsPeers => !HasEnded && (_participants.IsAwaitingFirstCatalog || _participants.Expected().Count > 0);
 
     private bool HasRecentData => _sender.HasRecent && HasDataToDeliver?.Invoke() != false;
 
@@ -40,15 +40,15 @@ public sealed partial class Broadcast<T> : ILingering
 
     /// <summary>Waits until the catalog lists the other participants, for at most 5 s after the broadcast was opened.</summary>
     internal ValueTask WaitForFirstContactAsync(CancellationToken cancellationToken) =>
-        WaitWhileAsync(() => !HasEnded && _participants.AwaitsFirstContact, cancellationToken);
+        WaitWhileAsync(() => !HasEnded && _participants.IsAwaitingFirstCatalog, cancellationToken);
 
     ValueTask ILingering.LingerAsync(TimeSpan limit) => LingerAsync(limit);
 
-    void ILingering.End() => End();
+    void ILingering.StopLingering() => StopLingering();
 
     void ILingering.Release()
     {
-        End();
+        StopLingering();
         _sender.Complete();
     }
 
@@ -71,7 +71,7 @@ public sealed partial class Broadcast<T> : ILingering
     /// Stops lingering. Logs a warning if a peer never connected, because that peer has missed the recent messages and cannot detect the
     /// loss.
     /// </summary>
-    private void End()
+    private void StopLingering()
     {
         if (Interlocked.Exchange(ref _hasEnded, 1) != 0)
             return;

@@ -172,7 +172,7 @@ public sealed class ChannelCondition
         if (Tally is not null)
             return Tally.IsMet;
         var tally = NewTally();
-        _set.Seed(tally);
+        _set.InitializeTally(tally);
         return tally.IsMet;
     }
 
@@ -181,7 +181,7 @@ public sealed class ChannelCondition
         if (_source is null)
         {
             Tally = NewTally();
-            _set.Seed(Tally);
+            _set.InitializeTally(Tally);
             _source = new ConditionSource(Tally.IsMet, _set.Scheduler);
             _waits = _source.Condition;
             if (Tally.Error is { } failed)

@@ -172,7 +172,7 @@ public sealed class Criteria : IEquatable<Criteria>
                 $"A filter value must be at most {MaxValueBytes} bytes when encoded, but this one is {bytes.Length}.", nameof(value));
     }
 
-    private static string Checked(string member)
+    private static string ValidateMemberName(string member)
     {
         ArgumentNullException.ThrowIfNull(member);
         return Encoding.UTF8.GetByteCount(member) <= MaxMemberBytes
@@ -199,7 +199,7 @@ public sealed class Criteria : IEquatable<Criteria>
         var values = ImmutableArray.CreateBuilder<byte[]>(anyOf.Length);
         foreach (ref readonly var value in anyOf)
             values.Add(EncodeValue(value, converter));
-        return With(new Criterion { Member = Checked(member), AnyOf = values.MoveToImmutable(), ValueType = typeof(TValue) });
+        return With(new Criterion { Member = ValidateMemberName(member), AnyOf = values.MoveToImmutable(), ValueType = typeof(TValue) });
     }
 
     /// <summary>Adds a range condition. Each bound is a single value, or empty if that end is unbounded.</summary>
@@ -207,7 +207,7 @@ public sealed class Criteria : IEquatable<Criteria>
         string member, PostcardConverter<TValue> converter, ReadOnlySpan<TValue> from, ReadOnlySpan<TValue> to) =>
         With(new Criterion
         {
-            Member = Checked(member),
+            Member = ValidateMemberName(member),
             From = from.IsEmpty ? null : EncodeValue(from[0], converter),
             To = to.IsEmpty ? null : EncodeValue(to[0], converter),
             ValueType = typeof(TValue),

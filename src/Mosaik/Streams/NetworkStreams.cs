@@ -16,7 +16,7 @@ namespace Mosaik.Streams;
 /// </remarks>
 public sealed partial class NetworkStreams
 {
-    private static readonly StreamId Unnamed = "";
+    private static readonly StreamId EmptyNameId = "";
 
     // This lock guards both the producer table and the stream list in the node's peer entry. They change together, so a stream that is
     // concurrently closed and recreated stays advertised. Lock order: this lock, then a producer's lock.
@@ -125,7 +125,7 @@ public sealed partial class NetworkStreams
             // The table may still contain an old driver whose last handle is closing. The new driver replaces it, and the old driver drains
             // independently.
             var driver = new ProducerDriver<T>(_context, id, AliasOf<T>(id), options);
-            List(driver);
+            Advertise(driver);
             if (_producers.TryGetValue(id, out var leaving))
                 CloseUnderLock(leaving);
             _producers[id] = driver;
@@ -226,14 +226,14 @@ public sealed partial class NetworkStreams
     }
 
     /// <summary>Returns the counters of the open streams, ordered by id. Consumers of the same stream are summed.</summary>
-    internal IReadOnlyList<StreamTally> Tallies()
+    internal IReadOnlyList<StreamTrafficCounters> GetCounters()
     {
         lock (_lock)
         {
             return
             [
-                .. _producers.Values.Select(static s => s.Tally)
-                    .Concat(_consumers.Select(static c => c.Tally).GroupBy(static t => t.Stream).Select(static g => g.Aggregate(StreamTally.Add)))
+                .. _producers.Values.Select(static s => s.Counters)
+                    .Concat(_consumers.Select(static c => c.Counters).GroupBy(static t => t.Stream).Select(static g => g.Aggregate(StreamTrafficCounters.Add)))
                     .OrderBy(static t => t.Stream).ThenByDescending(static t => t.IsProducer),
             ];
         }
@@ -265,7 +265,7 @@ public sealed partial class NetworkStreams
         IConsumerWorker[] consumers;
         Task[] closing;
         foreach (var broadcast in Broadcasts())
-            broadcast.End();
+            broadcast.StopLingering();
         lock (_lock)
         {
             _context.IsStopping = true;
@@ -304,7 +304,7 @@ public sealed partial class NetworkStreams
 
     private StreamId IdOf<T>(StreamId? given)
     {
-        if (given == Unnamed)
+        if (given == EmptyNameId)
             StreamsLog.EmptyName(_context.Logger);
         return given ?? DefaultIdOf<T>();
     }
@@ -312,7 +312,7 @@ public sealed partial class NetworkStreams
     /// <summary>
     /// Adds a new stream to the node's peer entry. If the entry would exceed its size limit, the stream is closed before any peer sees it.
     /// </summary>
-    private void List(ProducerDriver driver)
+    private void Advertise(ProducerDriver driver)
     {
         try
         {
@@ -329,7 +329,7 @@ public sealed partial class NetworkStreams
     {
         driver.MarkClosed();
         _closing.RemoveAll(static task => task.IsCompletedSuccessfully);
-        _closing.Add(_context.Scheduler.Start(() => driver.CloseAsync(() => Unlist(driver))));
+        _closing.Add(_context.Scheduler.Start(() => driver.CloseAsync(() => StopAdvertising(driver))));
     }
 
     /// <summary>Removes a driver from the table and starts draining it. Does nothing if it was already removed.</summary>
@@ -346,7 +346,7 @@ public sealed partial class NetworkStreams
     /// Removes a stream from the node's peer entry, unless it was recreated. Skipped on shutdown, where the leave notification covers all
     /// streams.
     /// </summary>
-    private void Unlist(ProducerDriver driver)
+    private void StopAdvertising(ProducerDriver driver)
     {
         lock (_lock)
         {

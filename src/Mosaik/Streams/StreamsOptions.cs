@@ -43,7 +43,7 @@ public sealed record StreamsOptions
     public Func<IBackoff>? Backoff { get; init; }
 
     /// <summary>For simulations: emulates Rust producers, which support neither filters nor extended buffering.</summary>
-    internal bool IsPlain { get; init; }
+    internal bool EmulatesRust { get; init; }
 
     /// <summary>
     /// Validates the options. Throws a <see cref="MosaikConfigurationException"/> that names the option if a value is

@@ -26,7 +26,7 @@ public sealed partial class Table<TKey, TValue>
     {
         ArgumentNullException.ThrowIfNull(transaction);
         var deadline = _context.Now + _timeout;
-        Contention.Turn? turn = null;
+        Contention.Waiter? waiter = null;
 
         // Whether the local state is known to contain all writes that were acknowledged before this call.
         var isCurrent = false;
@@ -36,17 +36,17 @@ public sealed partial class Table<TKey, TValue>
             for (var conflicts = 0u; ; conflicts++)
             {
                 if (!Instance.Group.IsOnline || Instance.IsMigrating)
-                    await ConfirmAsync().ConfigureAwait(false);
-                var discarded = _driver.Discarded;
+                    await EnsureCurrentAsync().ConfigureAwait(false);
+                var discarded = _driver.HistoryDiscarded;
                 var (state, proposal, error) = Attempt(transaction, conflicts);
                 if (proposal.Writes.Length == 0 && !isCurrent)
                 {
-                    await ConfirmAsync().ConfigureAwait(false);
+                    await EnsureCurrentAsync().ConfigureAwait(false);
                     if (Instance.State.Revision != state.Revision || discarded.IsCancellationRequested)
                         (state, proposal, error) = Attempt(transaction, conflicts);
                 }
 
-                var contended = _driver.Contention.FindContendedKey(proposal, hasTurn: turn is not null);
+                var contended = _driver.Contention.FindContendedKey(proposal, isQueued: waiter is not null);
                 if (contended is null)
                 {
                     var outcome = NeedsLog(state, proposal, rejected) ? await CommitAsync(proposal, Remaining(), discarded, cancellationToken).ConfigureAwait(false) : 0;
@@ -64,19 +64,19 @@ public sealed partial class Table<TKey, TValue>
                     throw new TableConflictException(StoreId, _timeout);
                 if (contended is { Pause.Ticks: > 0 } yielding)
                     await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(yielding.Pause, cancellationToken).ConfigureAwait(false);
-                turn ??= _driver.Contention.Join(contended?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From);
-                await turn.Place.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
+                waiter ??= _driver.Contention.Join(contended?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From);
+                await waiter.Node.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
         }
         finally
         {
-            if (turn is not null)
-                _driver.Contention.Leave(turn);
+            if (waiter is not null)
+                _driver.Contention.Leave(waiter);
         }
 
         TimeSpan Remaining() => new(Math.Max(0, (deadline - _context.Now).Ticks));
 
-        async ValueTask ConfirmAsync()
+        async ValueTask EnsureCurrentAsync()
         {
             ThrowIfDisposed();
 

@@ -246,13 +246,13 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <summary>Submits a transaction. The caller must have checked its size limits.</summary>
     /// <inheritdoc cref="TableWriter.SubmitAsync" path="/summary"/>
     internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
-        CommitAsync(proposal, timeout, _driver.Discarded, cancellationToken);
+        CommitAsync(proposal, timeout, _driver.HistoryDiscarded, cancellationToken);
 
     private ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
-        return Instance.Gate is { IsOpen: false } gate ? gate.PassAsync(default(Groups.Unit), Submit, timeout, cancellationToken) : Submit();
+        return Instance.Gate is { IsOpen: false } gate ? gate.RunWhenOpenAsync(default(Groups.Unit), Submit, timeout, cancellationToken) : Submit();
 
         ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
             TableCore.GrowthOf(proposal),

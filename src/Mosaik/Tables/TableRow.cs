@@ -23,15 +23,15 @@ public sealed class TableRow<TKey, TValue>
 
     /// <summary>Gets the key.</summary>
     public TKey Key => _key is TKey key ? key
-        : Keep(ref _key, _isPrivate ? ValueForm<TKey>.Instance.Decode(Item.Part(0)) : StoredItems.Key<TKey>(Item, 0, _values.Cache));
+        : Memoize(ref _key, _isPrivate ? ValueForm<TKey>.Instance.Decode(Item.Part(0)) : StoredItems.Key<TKey>(Item, 0, _values.Cache));
 
     /// <summary>
     /// Gets the value. Rows from synchronous reads share the value object with other readers on this node. Modify it only if the row came
     /// from a transaction or from <c>GetAsync</c>.
     /// </summary>
     /// <exception cref="CollectionDecodingException">This version of the application cannot decode the value.</exception>
-    public TValue Value => _value is TValue known ? known
-        : (_isPrivate ? _values.TryDecode(Item.Part(1), out var value) : StoredItems.TryGetValue(Item, 1, _values, out value)) ? Keep(ref _value, value)
+    public TValue Value => _value is TValue cached ? cached
+        : (_isPrivate ? _values.TryDecode(Item.Part(1), out var value) : StoredItems.TryGetValue(Item, 1, _values, out value)) ? Memoize(ref _value, value)
         : throw _values.Undecodable(Item.Part(1), Key);
 
     /// <summary>
@@ -58,7 +58,7 @@ public sealed class TableRow<TKey, TValue>
     public override string ToString() => $"[{Key}, {Value}]";
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static T Keep<T>(ref object? slot, T decoded)
+    private static T Memoize<T>(ref object? slot, T decoded)
     {
         if (RuntimeHelpers.IsReferenceOrContainsReferences<T>())
             slot = decoded;

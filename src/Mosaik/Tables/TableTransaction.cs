@@ -20,7 +20,7 @@ public sealed class TableTransaction<TKey, TValue>
     private readonly List<RowWrite> _writes = [];
 
     // The row that the transaction sees for each key that it has read or written.
-    private readonly Dictionary<byte[], TableItem?> _known = new(KeyBytes.Comparer);
+    private readonly Dictionary<byte[], TableItem?> _rowsByKey = new(KeyBytes.Comparer);
 
     // A copy-on-write view of the table that includes the transaction's first _overlaid writes. It is created only for range reads.
     private RowIndex? _overlay;
@@ -67,7 +67,7 @@ public sealed class TableTransaction<TKey, TValue>
     public void Set(TKey key, TValue value, RowLifetime lifetime = default)
     {
         var sortKey = _codec.SortKeyOf(key);
-        if (!_known.TryGetValue(sortKey, out var original) && _overlay is not null && _conditions.Exists(read => read.Covers(sortKey)))
+        if (!_rowsByKey.TryGetValue(sortKey, out var original) && _overlay is not null && _conditions.Exists(read => read.Covers(sortKey)))
             original = _state.Items.Find(sortKey);
         Write(_codec.Set(sortKey, key, value, lifetime, original));
     }
@@ -88,11 +88,11 @@ public sealed class TableTransaction<TKey, TValue>
     private TableItem? Read(byte[] sortKey)
     {
         ThrowIfClosed();
-        if (_known.TryGetValue(sortKey, out var item))
+        if (_rowsByKey.TryGetValue(sortKey, out var item))
             return item;
         item = _state.Items.Find(sortKey);
-        Require(ReadCondition.OfKey(sortKey, item?.Revision ?? 0));
-        return _known[sortKey] = item;
+        AddCondition(ReadCondition.OfKey(sortKey, item?.Revision ?? 0));
+        return _rowsByKey[sortKey] = item;
     }
 
     private TableSnapshot<TKey, TValue> Read((KeyBound From, KeyBound To) range)
@@ -101,7 +101,7 @@ public sealed class TableTransaction<TKey, TValue>
         foreach (var (from, to) in SignedEnumOrder.StoredRanges(range.From, range.To))
         {
             var condition = new ReadCondition(from, to, 0, _state.Revision);
-            Require(condition with { Count = (uint)_state.Items.Locate(condition).Count });
+            AddCondition(condition with { Count = (uint)_state.Items.Locate(condition).Count });
         }
 
         if (_overlay is null)
@@ -109,7 +109,7 @@ public sealed class TableTransaction<TKey, TValue>
         for (; _overlaid < _writes.Count; _overlaid++)
         {
             var sortKey = _writes[_overlaid].SortKey;
-            if (_known[sortKey] is { } written)
+            if (_rowsByKey[sortKey] is { } written)
                 _overlay.Put(written);
             else if (_overlay.Find(sortKey) is { } removed)
                 _overlay.Remove(removed);
@@ -120,7 +120,7 @@ public sealed class TableTransaction<TKey, TValue>
         return new TableSnapshot<TKey, TValue>(rows, (start, Math.Max(0, rows.IndexOf(range.To) - start)), _codec, _state.Checkpoint, isPrivate: true);
     }
 
-    private void Require(ReadCondition condition)
+    private void AddCondition(ReadCondition condition)
     {
         var (rows, bytes) = (_rowsRead + Math.Max(1, condition.Count), _bytes + condition.CountBytes());
         _codec.Require(rows, TableLimits.TransactionRows, "rows read in a transaction", "Read a smaller range, or read a snapshot outside the transaction");
@@ -136,7 +136,7 @@ public sealed class TableTransaction<TKey, TValue>
         _codec.RequireCommand(_bytes + write.CountBytes(), _maxBytes);
         _bytes += write.CountBytes();
         _writes.Add(write);
-        _known[write.SortKey] = write.Kind == WriteKind.Set ? TableItem.Of(new SavedRow(write.SortKey, write.Content, 0, 0, 0, TableChangeKind.Set)) : null;
+        _rowsByKey[write.SortKey] = write.Kind == WriteKind.Set ? TableItem.Of(new SavedRow(write.SortKey, write.Content, 0, 0, 0, TableChangeKind.Set)) : null;
     }
 
     private void ThrowIfClosed()

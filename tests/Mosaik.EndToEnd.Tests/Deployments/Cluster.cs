@@ -7,7 +7,7 @@ namespace Mosaik.EndToEnd.Tests.Deployments;
 /// </summary>
 internal sealed class Cluster(Findings findings) : IDisposable
 {
-    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Patience };
+    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Timeout };
     private readonly DirectoryInfo _volumes = Directory.CreateTempSubdirectory("mosaik-deployed-");
     private readonly Lock _lock = new();
     private readonly List<Pod> _running = [];

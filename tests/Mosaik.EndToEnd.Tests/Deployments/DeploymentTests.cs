@@ -161,7 +161,7 @@ public sealed class DeploymentTests : IDisposable
         Assert.NotNull(tool);
         using var process = new Process { StartInfo = new("dotnet", [tool, "group", .. arguments]) { RedirectStandardOutput = true, RedirectStandardError = true } };
         process.Start();
-        var output = string.Concat(await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync()).WaitAsync(BusyMachine.Patience));
+        var output = string.Concat(await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync()).WaitAsync(BusyMachine.Timeout));
         await process.WaitForExitAsync();
         Assert.True(succeeds == (process.ExitCode == 0), output);
         return output;

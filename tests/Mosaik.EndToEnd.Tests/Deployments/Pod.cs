@@ -48,10 +48,10 @@ internal sealed partial class Pod : IDisposable
     public string Volume { get; }
 
     /// <summary>The address of its node, as <c>ID@HOST:PORT</c>.</summary>
-    public Task<string> Node => _node.Task.WaitAsync(BusyMachine.Patience);
+    public Task<string> Node => _node.Task.WaitAsync(BusyMachine.Timeout);
 
     /// <summary>Its HTTP address, once it listens.</summary>
-    public Task<string> Url => _url.Task.WaitAsync(BusyMachine.Patience);
+    public Task<string> Url => _url.Task.WaitAsync(BusyMachine.Timeout);
 
     /// <summary>Sends SIGTERM, and waits for a clean exit.</summary>
     public async Task TerminateAsync()
@@ -59,7 +59,7 @@ internal sealed partial class Pod : IDisposable
         const int Sigterm = 15;
         _findings.Log($"{Name} gets SIGTERM");
         Assert.Equal(0, Signal(_process.Id, Sigterm));
-        await _process.WaitForExitAsync().WaitAsync(BusyMachine.Patience);
+        await _process.WaitForExitAsync().WaitAsync(BusyMachine.Timeout);
         _findings.Log($"{Name} has exited");
         Assert.Equal(0, _process.ExitCode);
     }

@@ -15,7 +15,7 @@ public sealed class JobsCommandTests
     {
         await using var node = await Network.StartAsync("jobs", new NetworkOptions { Replicas = 1, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
         await using var queue = node.Jobs.WorkQueue<Mail>(
-            "mails", new() { Format = isPostcard ? DatumFormat.Postcard : null, WriteTimeout = BusyMachine.Patience, Lease = BusyMachine.Patience });
+            "mails", new() { Format = isPostcard ? DatumFormat.Postcard : null, WriteTimeout = BusyMachine.Timeout, Lease = BusyMachine.Timeout });
         var (handled, deliveries) = (Channel.CreateUnbounded<long>(), 0);
         var worker = queue.ProcessAsync(async (job, stop) =>
         {
@@ -27,7 +27,7 @@ public sealed class JobsCommandTests
         foreach (var to in (string[])["ann", "bob"])
         {
             await queue.EnqueueAsync(new Mail(to));
-            await handled.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience);
+            await handled.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);
         }
 
         var dead = (await RunAsync("dead", "mails")).Output;
@@ -61,7 +61,7 @@ public sealed class JobsCommandTests
             await using var other = await Network.StartAsync("jobs", options);
             await other.SyncWithAsync(node.Local.Address);
             var queues = Array.ConvertAll([node, other], one => one.Jobs.WorkQueue<Mail>(
-                "mails", new() { Format = isPostcard ? DatumFormat.Postcard : null, WriteTimeout = BusyMachine.Patience, Lease = BusyMachine.Patience }));
+                "mails", new() { Format = isPostcard ? DatumFormat.Postcard : null, WriteTimeout = BusyMachine.Timeout, Lease = BusyMachine.Timeout }));
             var (queue, running) = (queues[0], new TaskCompletionSource());
             foreach (var to in (string[])["dead", "running", "waiting", "delayed"])
                 await queue.EnqueueAsync(new Mail(to), new() { Id = to, Key = "k", Delay = TimeSpan.FromHours(to == "delayed" ? 1 : 0) });
@@ -72,7 +72,7 @@ public sealed class JobsCommandTests
                 else if (running.TrySetResult())
                     await Task.Delay(Timeout.Infinite, stop);
             });
-            await running.Task.WaitAsync(BusyMachine.Patience);
+            await running.Task.WaitAsync(BusyMachine.Timeout);
 
             string[] export = ["jobs", "export", "mails", "-", "-n", "jobs", "-l", "127.0.0.1:0", "-p", $"{node.Local.Id}@{node.Local.Address.EndPoints.First()}"];
             var output = (await ToolCall.RunAsync([.. export, "--wait", "100s"])).Output;
@@ -83,7 +83,7 @@ public sealed class JobsCommandTests
             Assert.Equal(output, (await ToolCall.RunAsync(["group", "export", "mails", "-", "--data", data.FullName])).Output);
 
             other.Abort();
-            await queue.When.Offline().WaitAsync(BusyMachine.Patience);
+            await queue.When.Offline().WaitAsync(BusyMachine.Timeout);
             var stale = await ToolCall.RunAsync(isPostcard ? [.. export, "--from", "a", "--wait", "100s"] : export);
             Assert.Contains("may be stale", stale.Errors, StringComparison.Ordinal);
             Assert.Equal(output, stale.Output);

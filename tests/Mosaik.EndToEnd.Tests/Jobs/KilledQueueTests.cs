@@ -104,7 +104,7 @@ public sealed class KilledQueueTests(ITestOutputHelper output) : IAsyncDisposabl
 
     private async Task UntilAsync(Func<bool> condition)
     {
-        for (var end = DateTime.UtcNow + BusyMachine.Patience; !condition(); await Task.Delay(100))
+        for (var end = DateTime.UtcNow + BusyMachine.Timeout; !condition(); await Task.Delay(100))
             Assert.True(DateTime.UtcNow < end, string.Join('\n', _all.TakeLast(3).Select(static process => process.Errors)));
     }
 

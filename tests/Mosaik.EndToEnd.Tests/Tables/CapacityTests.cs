@@ -63,7 +63,7 @@ public sealed class CapacityTests(ITestOutputHelper output) : IAsyncDisposable
 
     private static async Task UntilAsync(ToolProcess replica, string question, Predicate<long> isDone)
     {
-        for (var end = DateTime.UtcNow + BusyMachine.Patience; await AskAsync(replica, question) is var answer && !isDone(answer); await Task.Delay(250))
+        for (var end = DateTime.UtcNow + BusyMachine.Timeout; await AskAsync(replica, question) is var answer && !isDone(answer); await Task.Delay(250))
             Assert.True(DateTime.UtcNow < end, $"The answer to {question} is still {answer}.\n{replica.Errors}");
     }
 

@@ -38,18 +38,18 @@ public sealed class KilledTableTests : IAsyncDisposable
         }
 
         var processes = _running.Values.ToList();
-        processes.ForEach(static process => process.Tell("stop"));
+        processes.ForEach(static process => process.SendLine("stop"));
         await UntilAsync(() => processes.TrueForAll(static process => process.IsStopped), "the clients stop");
         await UntilAsync(
             () =>
             {
-                processes.ForEach(static process => process.Tell("all"));
+                processes.ForEach(static process => process.SendLine("all"));
                 return processes.TrueForAll(process =>
                     process.All is [var dump] && TableHistory.HasExpired(dump, processes.Select(static p => p.Key)) && _history.WatchersHave(dump));
             },
             "the rows of killed processes expire, and all replicas and watchers agree");
         lock (_lock)
-            _history.Judge(processes[0].All![0]); // awaited above
+            _history.Check(processes[0].All![0]); // awaited above
         Assert.Empty(_violations);
         TestContext.Current.TestOutputHelper?.WriteLine($"{_history.Calls} calls of {_starts} processes are linearizable");
     }

@@ -49,7 +49,7 @@ internal sealed class TableHistory(Action<string, string> fail)
     public bool WatchersHave(string dump) =>
         Array.TrueForAll(_watchers, watcher => string.Join(' ', watcher.Rows.Select(static row => $"{row.Key}={row.Value.Revision}={row.Value.Value}")) == dump);
 
-    public void Judge(string dump)
+    public void Check(string dump)
     {
         var (rows, balances) = (RowsOf(dump), new long[4]);
         List<(long Revision, long Start, string Balances)> serial = [(0, long.MinValue, "0,0,0,0")];

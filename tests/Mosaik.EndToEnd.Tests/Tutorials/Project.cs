@@ -29,14 +29,14 @@ internal sealed class Project(string folder, bool isWeb)
     public void Write(string name, string code) => (_files[name], _built) = (code, null);
 
     /// <summary>References an assembly in the test directory, and its dependencies there.</summary>
-    public void Refer(string assembly)
+    public void AddReference(string assembly)
     {
         var path = Path.Combine(AppContext.BaseDirectory, assembly + ".dll");
         if (!File.Exists(path) || _libraries.Contains(path))
             return;
         _libraries.Add(path);
         foreach (var needed in Assembly.LoadFrom(path).GetReferencedAssemblies())
-            Refer(needed.Name!); // a reference has one
+            AddReference(needed.Name!); // a reference has one
     }
 
     /// <summary>Compiles the project if it has changed, and fails on any warning.</summary>

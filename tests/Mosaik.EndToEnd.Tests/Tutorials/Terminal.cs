@@ -31,10 +31,10 @@ internal sealed class Terminal : IAsyncDisposable
     /// <summary>Reads output until a line matches.</summary>
     public async Task<Match> ExpectAsync(Regex line)
     {
-        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        using var timeout = new CancellationTokenSource(BusyMachine.Timeout);
         try
         {
-            await foreach (var text in _unread.Reader.ReadAllAsync(patience.Token))
+            await foreach (var text in _unread.Reader.ReadAllAsync(timeout.Token))
             {
                 _read.Add(text);
                 if (line.Match(text) is { Success: true } match)
@@ -56,9 +56,9 @@ internal sealed class Terminal : IAsyncDisposable
     }
 
     /// <summary>Waits for the program to exit, and asserts exit code 0.</summary>
-    public async Task EndedAsync()
+    public async Task WaitForExitAsync()
     {
-        await _process.WaitForExitAsync().WaitAsync(BusyMachine.Patience);
+        await _process.WaitForExitAsync().WaitAsync(BusyMachine.Timeout);
         Assert.Equal(0, _process.ExitCode);
     }
 

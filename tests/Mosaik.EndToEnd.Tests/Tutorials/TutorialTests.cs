@@ -10,7 +10,7 @@ public sealed class TutorialTests
     [Theory, MemberData(nameof(Pages))]
     public async Task Every_step_shows_what_the_page_says(string page)
     {
-        await using var reader = new Reader();
+        await using var reader = new TutorialRunner();
         var seen = await reader.FollowAsync(Repository.PathOf("docs", "tutorials", page));
         Assert.True(seen.Count >= 5, "the steps are not found");
         Assert.DoesNotContain(0, seen);

@@ -10,13 +10,13 @@ namespace Mosaik.Hosting.Tests.Web;
 /// <summary>A real SignalR client that queues the messages it receives.</summary>
 internal sealed class ChatClient : IAsyncDisposable
 {
-    private readonly Channel<string> _heard = Channel.CreateUnbounded<string>();
+    private readonly Channel<string> _received = Channel.CreateUnbounded<string>();
 
     private ChatClient(HubConnection connection)
     {
         Connection = connection;
-        connection.ServerTimeout = BusyMachine.Patience;
-        connection.On<string>("said", text => _heard.Writer.TryWrite(text));
+        connection.ServerTimeout = BusyMachine.Timeout;
+        connection.On<string>("said", text => _received.Writer.TryWrite(text));
     }
 
     public HubConnection Connection { get; }
@@ -39,7 +39,7 @@ internal sealed class ChatClient : IAsyncDisposable
 
     public Task SayAsync(string text) => Connection.InvokeAsync("Say", text);
 
-    public Task<string> NextAsync() => _heard.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Patience);
+    public Task<string> NextAsync() => _received.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);
 
     public async Task<List<string>> TakeAsync(int count)
     {

@@ -20,7 +20,7 @@ internal sealed class ChatServer : IAsyncDisposable
 
     private WebApplication _app = null!; // set by StartAsync
 
-    public Lines Log { get; } = new();
+    public CapturedLog Log { get; } = new();
 
     public SwitchedSocket? Socket { get; private set; }
 
@@ -39,10 +39,10 @@ internal sealed class ChatServer : IAsyncDisposable
     public Group<Take, Unit, int, Decision> Limits => Services.GetRequiredService<Group<Take, Unit, int, Decision>>();
 
     /// <param name="peer">The node address of another server, or empty for the first server.</param>
-    /// <param name="canBeCut">Whether the server uses a <see cref="Socket"/> that can simulate a partition.</param>
+    /// <param name="canBeIsolated">Whether the server uses a <see cref="Socket"/> that can simulate a partition.</param>
     /// <param name="hasMessagePack">Whether the server also supports the MessagePack hub protocol.</param>
     /// <param name="keepsLeader">Whether the first server stays the leader of the rate limit group even if it stalls.</param>
-    public static async Task<ChatServer> StartAsync(string peer, bool canBeCut = false, bool hasMessagePack = true, bool keepsLeader = false)
+    public static async Task<ChatServer> StartAsync(string peer, bool canBeIsolated = false, bool hasMessagePack = true, bool keepsLeader = false)
     {
         var server = new ChatServer();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
@@ -52,8 +52,8 @@ internal sealed class ChatServer : IAsyncDisposable
         var signalR = builder.Services.AddSignalR().AddMosaik(static options => options.MaxBytesPerClient = MaxBytesPerClient);
         if (hasMessagePack)
             signalR.AddMessagePackProtocol();
-        builder.Services.AddMosaik("chat", options => canBeCut ? options with { SocketFactory = at => server.Socket = new(at) } : options)
-            .AddRateLimits(BusyMachine.Patience, group => keepsLeader ? Patient(group, isFirst: peer.Length == 0) : group);
+        builder.Services.AddMosaik("chat", options => canBeIsolated ? options with { SocketFactory = at => server.Socket = new(at) } : options)
+            .AddRateLimits(BusyMachine.Timeout, group => keepsLeader ? WithFixedLeader(group, isFirst: peer.Length == 0) : group);
         builder.Services.AddRateLimiter(static limits =>
         {
             limits.RejectionStatusCode = StatusCodes.Status429TooManyRequests;
@@ -74,7 +74,7 @@ internal sealed class ChatServer : IAsyncDisposable
         app.MapHub<ChatHub>("/chat", static options => options.AllowStatefulReconnects = true);
         foreach (var policy in (string[])["tokens", "fixed", "alike", "named", "sliding"])
             app.MapGet($"/{policy}", static context => context.Response.WriteAsync("ok")).RequireRateLimiting(policy);
-        app.MapGet("/met", context => server.MeetAsync(int.Parse(context.Request.Query["others"].ToString(), provider: null)));
+        app.MapGet("/met", context => server.WaitForPeersAsync(int.Parse(context.Request.Query["others"].ToString(), provider: null)));
         app.MapGet("/leader", context => context.Response.WriteAsync($"{server.Limits.Leader}"));
         await app.StartAsync();
         return server;
@@ -84,21 +84,21 @@ internal sealed class ChatServer : IAsyncDisposable
     public static async Task<ChatServer[]> StartThreeAsync(bool keepsLeader = false)
     {
         var first = await StartAsync("", keepsLeader: keepsLeader);
-        await first.MeetAsync(0);
+        await first.WaitForPeersAsync(0);
         ChatServer[] servers =
-            [first, await StartAsync(first.NodeAddress, keepsLeader: keepsLeader), await StartAsync(first.NodeAddress, canBeCut: true, keepsLeader: keepsLeader)];
-        await Task.WhenAll(servers.Select(static server => server.MeetAsync(2)));
+            [first, await StartAsync(first.NodeAddress, keepsLeader: keepsLeader), await StartAsync(first.NodeAddress, canBeIsolated: true, keepsLeader: keepsLeader)];
+        await Task.WhenAll(servers.Select(static server => server.WaitForPeersAsync(2)));
         return servers;
     }
 
     /// <summary>
     /// Waits until <paramref name="others"/> other servers have joined the backplane and the rate limit group, and that group has a leader.
     /// </summary>
-    public async Task MeetAsync(int others)
+    public async Task WaitForPeersAsync(int others)
     {
-        await Manager.Backplane.WaitForServersAsync(others).AsTask().WaitAsync(BusyMachine.Patience);
-        await Limits.Bonds.WhenAny(bonds => bonds.Count == others).WaitAsync(BusyMachine.Patience);
-        await Limits.When.Online().WaitAsync(BusyMachine.Patience);
+        await Manager.Backplane.WaitForServersAsync(others).AsTask().WaitAsync(BusyMachine.Timeout);
+        await Limits.Bonds.WhenAny(bonds => bonds.Count == others).WaitAsync(BusyMachine.Timeout);
+        await Limits.When.Online().WaitAsync(BusyMachine.Timeout);
     }
 
     public async ValueTask DisposeAsync()
@@ -107,11 +107,11 @@ internal sealed class ChatServer : IAsyncDisposable
         await _app.DisposeAsync();
     }
 
-    private static GroupOptions Patient(GroupOptions group, bool isFirst)
+    private static GroupOptions WithFixedLeader(GroupOptions group, bool isFirst)
     {
-        var consensus = new ConsensusOptions { MaxMissedHeartbeats = 1000, ForwardTimeout = BusyMachine.Patience };
-        consensus = isFirst ? consensus : consensus with { ElectionTimeout = BusyMachine.Patience };
-        return group with { Consensus = consensus, VoterReplacementDelay = BusyMachine.Patience };
+        var consensus = new ConsensusOptions { MaxMissedHeartbeats = 1000, ForwardTimeout = BusyMachine.Timeout };
+        consensus = isFirst ? consensus : consensus with { ElectionTimeout = BusyMachine.Timeout };
+        return group with { Consensus = consensus, VoterReplacementDelay = BusyMachine.Timeout };
     }
 
     private sealed class UserOfQuery : IUserIdProvider

@@ -72,14 +72,14 @@ public sealed class DataProtectionTests : IDisposable
     [Fact]
     public async Task A_new_map_adopts_the_keys_of_the_repository_that_it_overrides()
     {
-        var (cookie, log) = (WithPreviousRelease(static protector => protector.Protect("ann")), new Lines());
-        using var old = Hosts.Build(static services => services.AddMosaik("shop", Hosts.Curt), "Replicas=3", $"Key={Hosts.GroupKey}");
+        var (cookie, log) = (WithPreviousRelease(static protector => protector.Protect("ann")), new CapturedLog());
+        using var old = Hosts.Build(static services => services.AddMosaik("shop", Hosts.FastShutdown), "Replicas=3", $"Key={Hosts.GroupKey}");
         await old.StartAsync();
         foreach (var (replicas, peer) in new[] { (3, Hosts.AddressOf(old)), (1, "") })
         {
             using var host = Hosts.Build(
-                services => services.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.Curt).Services.AddDataProtection().SetApplicationName("shop")
-                    .PersistKeysToFileSystem(Previous).PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience }),
+                services => services.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.FastShutdown).Services.AddDataProtection().SetApplicationName("shop")
+                    .PersistKeysToFileSystem(Previous).PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Timeout }),
                 $"Replicas={replicas}", $"Peers={peer}", $"Key={Hosts.GroupKey}", $"DataDirectory={Path.Combine(_folder.FullName, $"{replicas}")}");
             await host.StartAsync();
             Assert.Equal("ann", ProtectorOf(host.Services).Unprotect(cookie));
@@ -88,7 +88,7 @@ public sealed class DataProtectionTests : IDisposable
             await host.StopAsync();
         }
 
-        Assert.Contains(log.Alarms, static line => line.Contains("Add ImportExistingKeys()"));
+        Assert.Contains(log.Warnings, static line => line.Contains("Add ImportExistingKeys()"));
         using var after = Server("1", static _ => { });
         await after.StartAsync();
         Assert.Equal("ann", ProtectorOf(after.Services).Unprotect(cookie));
@@ -107,7 +107,7 @@ public sealed class DataProtectionTests : IDisposable
     {
         var mistyped = new DirectoryInfo(Path.Combine(_folder.FullName, "mistyped"));
         var log = await LogOfRunAsync(protection => protection.PersistKeysToFileSystem(mistyped).ImportExistingKeys());
-        Assert.Contains(mistyped.FullName, Assert.Single(log.Alarms, static line => line.Contains("ImportExistingKeys found no")));
+        Assert.Contains(mistyped.FullName, Assert.Single(log.Warnings, static line => line.Contains("ImportExistingKeys found no")));
         Assert.DoesNotContain(log, static line => line.Contains("Copied"));
     }
 
@@ -126,15 +126,15 @@ public sealed class DataProtectionTests : IDisposable
     public async Task A_repository_that_overrides_the_map_stays_in_use_with_a_warning()
     {
         var log = await LogOfRunAsync(protection => protection.PersistKeysToFileSystem(Previous), storesInMap: false);
-        Assert.Contains(Previous.FullName, Assert.Single(log.Alarms, static line => line.Contains("Add ImportExistingKeys()")));
+        Assert.Contains(Previous.FullName, Assert.Single(log.Warnings, static line => line.Contains("Add ImportExistingKeys()")));
         Assert.NotEmpty(Previous.GetFiles());
         Assert.DoesNotContain(await LogOfRunAsync(static _ => { }), static line => line.Contains("ImportExistingKeys"));
     }
 
     /// <summary>Disposing the host waits for its imports, so the log is complete.</summary>
-    private async Task<Lines> LogOfRunAsync(Action<IDataProtectionBuilder> configure, bool storesInMap = true)
+    private async Task<CapturedLog> LogOfRunAsync(Action<IDataProtectionBuilder> configure, bool storesInMap = true)
     {
-        var log = new Lines();
+        var log = new CapturedLog();
         using var host = Server("a", protection =>
         {
             protection.Services.AddSingleton<ILoggerProvider>(log);
@@ -157,7 +157,7 @@ public sealed class DataProtectionTests : IDisposable
     }
 
     private IHost Server(string volume, Action<IDataProtectionBuilder> configure, params string[] settings) => Hosts.Build(
-        services => configure(services.AddMosaik("shop", Hosts.Curt).Services.AddDataProtection().SetApplicationName("shop")
-            .PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience })),
+        services => configure(services.AddMosaik("shop", Hosts.FastShutdown).Services.AddDataProtection().SetApplicationName("shop")
+            .PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Timeout })),
         ["Replicas=1", $"Key={Hosts.GroupKey}", $"DataDirectory={Path.Combine(_folder.FullName, volume)}", .. settings]);
 }

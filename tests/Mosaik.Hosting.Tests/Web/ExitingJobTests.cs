@@ -30,7 +30,7 @@ public sealed class ExitingJobTests
         job.Start();
         try
         {
-            await job.WaitForExitAsync().WaitAsync(BusyMachine.Patience);
+            await job.WaitForExitAsync().WaitAsync(BusyMachine.Timeout);
             Assert.Equal(0, job.ExitCode);
             Assert.Equal(Text, await client.NextAsync());
         }
@@ -43,7 +43,7 @@ public sealed class ExitingJobTests
     internal static async Task RunJobAsync(string peer)
     {
         var host = Hosts.Build(
-            static services => services.AddMosaik("chat", static o => o with { Streams = o.Streams with { DrainTimeout = BusyMachine.Patience } })
+            static services => services.AddMosaik("chat", static o => o with { Streams = o.Streams with { DrainTimeout = BusyMachine.Timeout } })
                 .Services.AddSignalR().AddMosaik(),
             $"Peers={peer}");
 

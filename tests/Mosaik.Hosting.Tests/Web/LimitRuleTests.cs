@@ -9,7 +9,7 @@ public sealed class LimitRuleTests
     private static readonly long Start = new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero).UtcTicks;
 
     [Fact]
-    public void A_token_bucket_is_one_that_is_filled_tick_by_tick_and_its_wait_is_exact()
+    public void A_token_bucket_matches_a_tick_by_tick_model_and_its_wait_is_exact()
     {
         for (var seed = 0; seed < 300; seed++)
         {
@@ -29,7 +29,7 @@ public sealed class LimitRuleTests
     }
 
     [Fact]
-    public void A_window_is_a_list_of_what_was_taken_in_which_segment_and_its_wait_is_exact()
+    public void A_window_matches_a_list_model_and_its_wait_is_exact()
     {
         for (var seed = 0; seed < 300; seed++)
         {
@@ -65,7 +65,7 @@ public sealed class LimitRuleTests
     }
 
     [Fact]
-    public void The_table_forgets_full_buckets_keeps_its_bound_and_decides_as_one_that_was_loaded()
+    public void The_table_evicts_full_buckets_stays_bounded_and_matches_a_copy_restored_from_a_snapshot()
     {
         var (random, now) = (new Random(1), Start);
         var (table, loaded) = (new BucketTable(capacity: 20), new BucketTable(capacity: 20));
@@ -88,7 +88,7 @@ public sealed class LimitRuleTests
     }
 
     [Fact]
-    public void A_command_that_no_server_sends_is_refused_and_changes_nothing()
+    public void An_invalid_command_is_rejected_and_changes_nothing()
     {
         var table = new BucketTable();
         Take[] wrong =

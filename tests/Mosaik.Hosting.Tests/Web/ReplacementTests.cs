@@ -33,7 +33,7 @@ public sealed class ReplacementTests
     public void Collections_groups_queues_and_streams_can_be_disposed_synchronously()
     {
         using var host = Hosts.Build(
-            static services => services.AddMosaik("shop", Hosts.Curt).AddMap<int, int>("map").AddTable<int, int>("table").AddCache<int, int>("cache")
+            static services => services.AddMosaik("shop", Hosts.FastShutdown).AddMap<int, int>("map").AddTable<int, int>("table").AddCache<int, int>("cache")
                 .AddProducer<int>("out").AddConsumer<int>("in").AddRateLimits().AddWorkQueue<int>("jobs"),
             "Replicas=1", $"Key={Hosts.GroupKey}");
         Type[] parts = [typeof(Map<int, int>), typeof(Table<int, int>), typeof(Producer<int>), typeof(Consumer<int>), typeof(WorkQueue<int>), typeof(MosaikRateLimits)];
@@ -62,7 +62,7 @@ public sealed class ReplacementTests
     {
         await using var provider = Build(static services => services.AddSignalR().AddMosaik());
         provider.GetRequiredService<IHubContext<RenamedHub>>();
-        Assert.Contains(provider.GetRequiredService<Network>().Streams.Tallies(), static end => end.Stream == StreamId.From("broadcast/signalr/1/Shop.ChatHub"));
+        Assert.Contains(provider.GetRequiredService<Network>().Streams.GetCounters(), static end => end.Stream == StreamId.From("broadcast/signalr/1/Shop.ChatHub"));
     }
 
     [Fact]
@@ -80,8 +80,8 @@ public sealed class ReplacementTests
     [Theory, InlineData("", true), InlineData("shared", false)]
     public async Task Unnamed_policies_of_one_factory_that_share_a_counter_are_reported(string name, bool warns)
     {
-        var log = new Lines();
-        using var host = Hosts.Build(services => services.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.Curt).AddRateLimits());
+        var log = new CapturedLog();
+        using var host = Hosts.Build(services => services.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.FastShutdown).AddRateLimits());
         var partition = MosaikRateLimitPartition.GetFixedWindowLimiter(
             new DefaultHttpContext { RequestServices = host.Services }, "ann", static _ => new() { PermitLimit = 1, Window = TimeSpan.FromHours(1) }, name);
         await partition.Factory("ann").DisposeAsync();
@@ -90,14 +90,14 @@ public sealed class ReplacementTests
         await using var second = partition.Factory("ann");
         Assert.Equal(warns, HasWarned());
 
-        bool HasWarned() => log.Alarms.Any(static line => line.Contains("unnamed rate limits"));
+        bool HasWarned() => log.Warnings.Any(static line => line.Contains("unnamed rate limits"));
     }
 
     private static ServiceProvider Build(Action<IServiceCollection> add)
     {
         var services = new ServiceCollection().AddLogging()
             .AddSingleton<IConfiguration>(new ConfigurationBuilder().AddInMemoryCollection([new("Mosaik:Listen", "127.0.0.1:0")]).Build());
-        add(services.AddMosaik("shop", Hosts.Curt).Services);
+        add(services.AddMosaik("shop", Hosts.FastShutdown).Services);
         return services.BuildServiceProvider();
     }
 

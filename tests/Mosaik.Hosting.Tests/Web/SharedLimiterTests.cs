@@ -15,7 +15,7 @@ public sealed class SharedLimiterTests : IDisposable
     private static readonly FixedWindowRateLimiterOptions TenAMinute = new() { PermitLimit = 10, Window = TimeSpan.FromMinutes(1) };
 
     private readonly SimulatedWorld _world = new();
-    private readonly Lines _log = new();
+    private readonly CapturedLog _log = new();
 
     public void Dispose()
     {
@@ -36,24 +36,24 @@ public sealed class SharedLimiterTests : IDisposable
     });
 
     [Fact]
-    public void Without_a_leader_each_server_goes_on_from_what_it_knew_and_with_a_new_one_they_count_together_again() => _world.Run(async () =>
+    public void Servers_count_locally_without_a_leader_and_jointly_again_after_an_election() => _world.Run(async () =>
     {
         var servers = await StartAsync();
         var leader = servers.Single(static server => server.Group.IsLeader);
         var (one, other) = (servers.First(s => s != leader), servers.Last(s => s != leader));
-        Assert.Equal((4, 2), (await PassingAsync(one, 4), await PassingAsync(other, 2)));
+        Assert.Equal((4, 2), (await CountAdmittedAsync(one, 4), await CountAdmittedAsync(other, 2)));
 
         _world.Crash(leader.Node);
         var start = _world.Time.GetTimestamp();
-        var alone = await Task.WhenAll(PassingAsync(one, 20), PassingAsync(other, 20));
+        var alone = await Task.WhenAll(CountAdmittedAsync(one, 20), CountAdmittedAsync(other, 20));
         Assert.Equal([6, 4], alone);
         Assert.InRange(_world.Time.GetElapsedTime(start).TotalSeconds, 0, 0.5);
-        Assert.Contains(_log.Alarms, static line => line.Contains("enforcing rate limits locally", StringComparison.Ordinal));
+        Assert.Contains(_log.Warnings, static line => line.Contains("enforcing rate limits locally", StringComparison.Ordinal));
         Assert.Null(one.Limiter.IdleDuration); // it must be kept, because only it has the local count
 
         await _world.DelayAsync(TimeSpan.FromSeconds(61));
         Assert.NotNull(one.Limiter.IdleDuration);
-        Assert.Equal(10, (await Task.WhenAll(PassingAsync(one, 20), PassingAsync(other, 20))).Sum());
+        Assert.Equal(10, (await Task.WhenAll(CountAdmittedAsync(one, 20), CountAdmittedAsync(other, 20))).Sum());
     });
 
     [Fact]
@@ -62,13 +62,13 @@ public sealed class SharedLimiterTests : IDisposable
         var servers = await StartAsync(answerTimeout: 10);
         var leader = servers.Single(static server => server.Group.IsLeader);
         var (one, other) = (servers.First(s => s != leader), servers.Last(s => s != leader));
-        Assert.Equal(4, await PassingAsync(one, 4));
+        Assert.Equal(4, await CountAdmittedAsync(one, 4));
         _world.Crash(leader.Node);
         await Task.WhenAny(one.Group.When.Offline().WaitAsync().AsTask(), other.Group.When.Offline().WaitAsync().AsTask());
         var orphan = one.Group.IsOnline ? other : one;
         Assert.False(orphan.Group.IsOnline);
-        Assert.Equal((6, 0), (await PassingAsync(orphan, 20), await PassingAsync(orphan == one ? other : one, 20)));
-        Assert.Empty(_log.Alarms);
+        Assert.Equal((6, 0), (await CountAdmittedAsync(orphan, 20), await CountAdmittedAsync(orphan == one ? other : one, 20)));
+        Assert.Empty(_log.Warnings);
     });
 
     [Theory, InlineData(true), InlineData(false)]
@@ -83,28 +83,28 @@ public sealed class SharedLimiterTests : IDisposable
         _world.Heal();
         await _world.DelayAsync(TimeSpan.FromSeconds(20));
         Assert.True(orphan.Group.IsOnline);
-        Assert.Equal(10, await PassingAsync(other, 20));
+        Assert.Equal(10, await CountAdmittedAsync(other, 20));
     });
 
     [Fact]
-    public void Each_side_of_a_split_gives_the_full_limit_and_afterwards_there_is_one() => _world.Run(async () =>
+    public void Each_side_of_a_partition_grants_the_full_limit_until_it_heals() => _world.Run(async () =>
     {
         var servers = await StartAsync();
         _world.Isolate(servers[2].Node);
         await _world.DelayAsync(TimeSpan.FromSeconds(15));
-        Assert.Equal((10, 0, 10), (await PassingAsync(servers[0], 20), await PassingAsync(servers[1], 20), await PassingAsync(servers[2], 20)));
+        Assert.Equal((10, 0, 10), (await CountAdmittedAsync(servers[0], 20), await CountAdmittedAsync(servers[1], 20), await CountAdmittedAsync(servers[2], 20)));
         _world.Heal();
         await _world.DelayAsync(TimeSpan.FromSeconds(61));
-        Assert.Equal(10, (await Task.WhenAll(servers.Select(static server => PassingAsync(server, 20)))).Sum());
+        Assert.Equal(10, (await Task.WhenAll(servers.Select(static server => CountAdmittedAsync(server, 20)))).Sum());
     });
 
     [Fact]
     public void A_flood_that_is_refused_does_not_reach_the_group() => _world.Run(async () =>
     {
         var server = (await StartAsync())[1];
-        Assert.Equal(10, await PassingAsync(server, 10));
+        Assert.Equal(10, await CountAdmittedAsync(server, 10));
         var before = server.Group.Committed;
-        Assert.Equal(0, await PassingAsync(server, 1000));
+        Assert.Equal(0, await CountAdmittedAsync(server, 1000));
         Assert.Equal(before, server.Group.Committed);
         var statistics = server.Limiter.GetStatistics()!;
         Assert.Equal((0, 10, 1000), (statistics.CurrentAvailablePermits, statistics.TotalSuccessfulLeases, statistics.TotalFailedLeases));
@@ -114,7 +114,7 @@ public sealed class SharedLimiterTests : IDisposable
     public async Task The_queue_is_served_in_order_and_has_its_limit()
     {
         var time = new FakeTimeProvider();
-        using var host = Hosts.Build(services => services.AddSingleton<TimeProvider>(time).AddMosaik("shop", Hosts.Curt)
+        using var host = Hosts.Build(services => services.AddSingleton<TimeProvider>(time).AddMosaik("shop", Hosts.FastShutdown)
             .AddRateLimits(configure: static options => options with { Safety = Safety.Majority(2) })); // no leader, so only this clock counts
         var limits = host.Services.GetRequiredService<MosaikRateLimits>();
         for (var vain = limits.CreateFixedWindowLimiter("", TenAMinute).AcquireAsync().AsTask(); await Task.WhenAny(vain, Task.Delay(10)) != vain;)
@@ -131,9 +131,9 @@ public sealed class SharedLimiterTests : IDisposable
         await cancel.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => second);
         time.Advance(TimeSpan.FromSeconds(1));
-        Assert.True((await first.WaitAsync(BusyMachine.Patience)).IsAcquired);
+        Assert.True((await first.WaitAsync(BusyMachine.Timeout)).IsAcquired);
         await limiter.DisposeAsync();
-        Assert.False((await third.WaitAsync(BusyMachine.Patience)).IsAcquired);
+        Assert.False((await third.WaitAsync(BusyMachine.Timeout)).IsAcquired);
 
         // One permit is there, but it is kept for the first in the queue, who needs two.
         await using var two = limits.CreateTokenBucketLimiter(
@@ -147,7 +147,7 @@ public sealed class SharedLimiterTests : IDisposable
         Assert.Contains("SegmentsPerWindow is 0", error.Message);
     }
 
-    private static async Task<int> PassingAsync(Server server, int requests) =>
+    private static async Task<int> CountAdmittedAsync(Server server, int requests) =>
         (await Task.WhenAll(Enumerable.Range(0, requests).Select(_ => server.Limiter.AcquireAsync().AsTask()))).Count(static lease => lease.IsAcquired);
 
     private async Task<List<Server>> StartAsync(double answerTimeout = 0.5)

@@ -29,7 +29,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
     }
 
     [Fact]
-    public async Task Each_way_to_send_reaches_those_it_names_once_whatever_their_server_and_protocol()
+    public async Task Every_send_method_reaches_its_recipients_once_on_any_server_and_protocol()
     {
         var (a, b, c, d) = (await ConnectAsync(0, "ann"), await ConnectAsync(1, "ann", true), await ConnectAsync(2, "bob"), await ConnectAsync(0, "", true));
         var (groups, to) = (Servers[0].Hub.Groups, Servers[0].Hub.Clients);
@@ -82,7 +82,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
 
     [Theory]
     [InlineData(0, false), InlineData(1, false), InlineData(1, true)]
-    public async Task A_client_of_any_server_gives_its_result_or_the_caller_hears_why_not(int server, bool speaksMessagePack)
+    public async Task Client_results_and_their_errors_reach_the_caller_from_any_server(int server, bool speaksMessagePack)
     {
         var client = await ConnectAsync(server, speaksMessagePack: speaksMessagePack);
         using var asked = new SemaphoreSlim(0);
@@ -107,8 +107,8 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
 
         using var cancel = new CancellationTokenSource();
         var (cancelled, abandoned) = (proxy.InvokeAsync<int>("wait", cancel.Token), proxy.InvokeAsync<int>("wait", default));
-        await asked.WaitAsync(BusyMachine.Patience);
-        await asked.WaitAsync(BusyMachine.Patience);
+        await asked.WaitAsync(BusyMachine.Timeout);
+        await asked.WaitAsync(BusyMachine.Timeout);
         await cancel.CancelAsync();
         await Assert.ThrowsAsync<HubException>(() => cancelled);
         Servers[server].Manager.Clients.Find(client.Id)!.Connection.Abort();
@@ -131,13 +131,13 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
     }
 
     [Fact]
-    public async Task A_client_that_reads_nothing_holds_up_nobody_and_is_disconnected()
+    public async Task A_client_that_reads_nothing_blocks_no_other_and_is_disconnected()
     {
         using var stuck = await ConnectRawAsync(1, "stuck");
         var quick = await ConnectAsync(1, speaksMessagePack: true);
         var (first, third) = (await ConnectAsync(0), await ConnectAsync(2)); // so that no message is in transit when the next test connects
         var text = new string('x', 200_000);
-        for (var sent = 0L; !Servers[1].Log.Alarms.Any(static line => line.Contains("MaxBytesPerClient", StringComparison.Ordinal)); sent += text.Length)
+        for (var sent = 0L; !Servers[1].Log.Warnings.Any(static line => line.Contains("MaxBytesPerClient", StringComparison.Ordinal)); sent += text.Length)
         {
             Assert.True(sent < 50 * ChatServer.MaxBytesPerClient, "it is never disconnected");
             await Servers[sent / text.Length % 2].Hub.Clients.All.SendAsync("said", text);
@@ -179,7 +179,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
 
     [Theory]
     [InlineData("tokens"), InlineData("fixed"), InlineData("sliding")]
-    public async Task Of_sixty_requests_to_three_servers_ten_pass_and_the_others_are_told_when_to_come_back(string policy)
+    public async Task Ten_of_sixty_requests_to_three_servers_pass_and_the_rest_get_RetryAfter(string policy)
     {
         var answers = await Task.WhenAll(Enumerable.Range(0, 60).Select(i => farm.Http.GetAsync(new Uri(Servers[i % 3].Url, $"/{policy}?user=ann"))));
         Assert.Equal(10, answers.Count(static answer => answer.IsSuccessStatusCode));
@@ -198,7 +198,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
             await farm.Http.GetStringAsync(new Uri(Servers[0].Url, "/fixed?user=carl"));
         Assert.Equal("ok", await farm.Http.GetStringAsync(new Uri(Servers[0].Url, "/named?user=carl")));
         Assert.False((await farm.Http.GetAsync(new Uri(Servers[0].Url, "/alike?user=carl"))).IsSuccessStatusCode);
-        Assert.Single(Servers[0].Log.Alarms, static line => line.Contains("Name each limit", StringComparison.Ordinal));
+        Assert.Single(Servers[0].Log.Warnings, static line => line.Contains("Name each limit", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -215,7 +215,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
         var buffer = new byte[4096];
         while (true)
         {
-            var read = await socket.ReceiveAsync(buffer, default).WaitAsync(BusyMachine.Patience);
+            var read = await socket.ReceiveAsync(buffer, default).WaitAsync(BusyMachine.Timeout);
             if (Encoding.UTF8.GetString(buffer, 0, read.Count).Split($"\"{name}\":\"") is [_, var rest, ..])
                 return rest.Split('"')[0];
         }
@@ -239,7 +239,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
     {
         internal ChatServer[] Servers { get; private set; } = [];
 
-        internal HttpClient Http { get; } = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Patience };
+        internal HttpClient Http { get; } = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Timeout };
 
         public async ValueTask InitializeAsync() => Servers = await ChatServer.StartThreeAsync(keepsLeader: true);
 

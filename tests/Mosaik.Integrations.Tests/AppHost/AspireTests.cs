@@ -13,7 +13,7 @@ namespace Mosaik.Integrations.Tests.AppHost;
 public sealed class AspireTests
 {
     [Fact]
-    public async Task Replicas_meet_through_the_AppHost_and_share_its_key()
+    public async Task Replicas_discover_each_other_through_the_AppHost_and_share_its_key()
     {
         var builder = Builder();
         var network = builder.AddMosaik("shop", replicas: 3);
@@ -28,7 +28,7 @@ public sealed class AspireTests
         using IHost a = Replica(settings), b = Replica(settings);
         await Task.WhenAll(a.StartAsync(), b.StartAsync());
 
-        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        using var patience = new CancellationTokenSource(BusyMachine.Timeout);
         var other = b.Services.GetRequiredService<Network>().Local.Id;
         await a.Services.GetRequiredService<Network>().Discovery.WatchCatalogAsync(patience.Token).FirstAsync(update => update.Catalog.Get(other) is not null);
         Assert.Equal("3", variables["Mosaik__Replicas"]);
@@ -56,7 +56,7 @@ public sealed class AspireTests
     [InlineData("headless", null), InlineData("manifest", null)]
     public async Task Publishing_warns_of_what_the_target_lacks(string target, string? warning)
     {
-        using var lines = new Lines();
+        using var lines = new CapturedLog();
         var builder = Builder("--operation", "publish", "--publisher", "manifest", "--output-path", Path.GetTempPath());
         var network = builder.AddMosaik("shop", replicas: 3);
         builder.AddContainer("web", "shop").WithReference(network);
@@ -76,7 +76,7 @@ public sealed class AspireTests
         await using var app = builder.Build();
         await builder.Eventing.PublishAsync(new BeforeStartEvent(app.Services, app.Services.GetRequiredService<DistributedApplicationModel>()));
 
-        var warnings = lines.Alarms.Where(static line => line.StartsWith("The Mosaik network", StringComparison.Ordinal));
+        var warnings = lines.Warnings.Where(static line => line.StartsWith("The Mosaik network", StringComparison.Ordinal));
         if (warning is null)
             Assert.Empty(warnings);
         else
@@ -84,7 +84,7 @@ public sealed class AspireTests
     }
 
     [Fact]
-    public void What_cannot_work_is_refused_at_once()
+    public void Invalid_configurations_are_rejected_immediately()
     {
         var builder = Builder();
         var network = builder.AddMosaik("shop");

@@ -38,14 +38,14 @@ public sealed class BindingTests
 
         // Rate limits take their safety mode only from code. Released versions ignore that key, so reading it would change the group's id.
         using var host = Hosts.Build(
-            static services => services.AddMosaikLocks().AddMosaik("shop", Hosts.Curt).AddMap<int, int>("map").AddTable<int, int>("table")
+            static services => services.AddMosaikLocks().AddMosaik("shop", Hosts.FastShutdown).AddMap<int, int>("map").AddTable<int, int>("table")
                 .AddRateLimits(configure: static options => options with { Safety = Expected.Safety }).AddWorkQueue<int>("queue"),
             [.. sections.SelectMany(static _ => Settings, static (section, setting) => $"{section}:{setting}")]);
         await host.StartAsync();
         var groups = host.Services.GetRequiredService<Network>().Groups.Drivers;
         Assert.Equal(sections.Length, groups.Length);
         Assert.All(groups, static group => Check(group.Options));
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Fact]
@@ -64,7 +64,7 @@ public sealed class BindingTests
     [Theory, InlineData("Role=Leader", "must be Voter or Learner"), InlineData("Stored=true", "contradicts Stored"), InlineData("Size=3", "is not a known setting")]
     public async Task A_wrong_setting_fails_the_start(string setting, string error)
     {
-        using var host = Hosts.Build(static services => services.AddMosaikLocks().AddMosaik("shop", Hosts.Curt), "Locks:IsStored=false", $"Locks:{setting}");
+        using var host = Hosts.Build(static services => services.AddMosaikLocks().AddMosaik("shop", Hosts.FastShutdown), "Locks:IsStored=false", $"Locks:{setting}");
         Assert.Contains(error, (await Assert.ThrowsAsync<MosaikConfigurationException>(() => host.StartAsync())).Message);
     }
 

@@ -114,7 +114,7 @@ public sealed class ConformanceTests
         var other = await cluster.StartAsync(new() { Role = GroupRole.Learner });
         await cluster.StayOfflineAsync(other);
         var client = new ClusterClient(other.Node.Local, static report => GroupKey.FromName(report.Store, WithSecret.Secret));
-        var report = Assert.Single(await client.SurveyAsync(member.Node.Local.Address, default));
+        var report = Assert.Single(await client.ListGroupsAsync(member.Node.Local.Address, default));
         Assert.Contains("is reachable", await client.RecoverAsync(report, default));
         Assert.Contains("missing or wrong", await new ClusterClient(other.Node.Local, static _ => null).RecoverAsync(report, default));
         Assert.DoesNotContain($"{WithSecret.Secret}", $"{member.Group.Options}");
@@ -237,7 +237,7 @@ public sealed class ConformanceTests
     private static async Task ExpectExportAsync(Deployment cluster, Member tool, Member source)
     {
         var client = new ClusterClient(tool.Node.Local, static _ => null);
-        var (_, items, refusal) = await client.ExportAsync(Assert.Single(await client.SurveyAsync(source.Node.Local.Address, default)), default);
+        var (_, items, refusal) = await client.ExportAsync(Assert.Single(await client.ListGroupsAsync(source.Node.Local.Address, default)), default);
         Assert.Equal(cluster.Subject.Has(Feature.Export) ? (1, false) : (0, true), (items.Count, refusal is not null));
     }
 

@@ -12,7 +12,7 @@ namespace Mosaik.Integrations.Tests.Fusion;
 /// <summary>The FusionCache backplane contract, with and without an L2 cache, on three servers on loopback.</summary>
 public sealed class BackplaneTests : IAsyncDisposable
 {
-    private static readonly FusionCacheEntryOptions Quiet = new(TimeSpan.FromHours(1)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
+    private static readonly FusionCacheEntryOptions LocalOnly = new(TimeSpan.FromHours(1)) { SkipBackplaneNotifications = true, SkipDistributedCacheWrite = true };
 
     private readonly List<IHost> _hosts = [];
     private readonly MemoryDistributedCache _secondLevel = new(Options.Create(new MemoryDistributedCacheOptions()));
@@ -29,8 +29,8 @@ public sealed class BackplaneTests : IAsyncDisposable
         caches[0].Set("set", 2); // the synchronous methods use a different code path
         await caches[1].RemoveAsync("removed");
         await caches[2].ExpireAsync("expired", failSafe);
-        await caches[0].SetAsync("unheard", 2, Quiet);
-        await HearAsync(caches);
+        await caches[0].SetAsync("unheard", 2, LocalOnly);
+        await WaitForNotificationsAsync(caches);
 
         Assert.Equal(hasSecondLevel ? [2, 2, 2] : [2, 0, 0], Read(caches, "set"));
         Assert.Equal([0, 0, 0], Read(caches, "removed"));
@@ -45,7 +45,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         var caches = await StartAsync(hasSecondLevel);
         await FillAsync(caches, "a", "b", "c");
         await caches[1].RemoveByTagAsync(["of a", "of b"]);
-        await HearAsync(caches);
+        await WaitForNotificationsAsync(caches);
         Assert.Equal([0, 0, 0, 0, 0, 0, 1, 1, 1], [.. Read(caches, "a"), .. Read(caches, "b"), .. Read(caches, "c")]);
 
         foreach (var allowFailSafe in new[] { true, false })
@@ -57,7 +57,7 @@ public sealed class BackplaneTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_factory_that_ends_in_the_background_tells_the_others()
+    public async Task A_factory_that_completes_in_the_background_notifies_other_servers()
     {
         var caches = await StartAsync(hasSecondLevel: true);
         var impatient = new FusionCacheEntryOptions(TimeSpan.FromHours(1)) { IsFailSafeEnabled = true, FactoryHardTimeout = TimeSpan.FromMilliseconds(1) };
@@ -69,25 +69,25 @@ public sealed class BackplaneTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Caches_of_other_names_do_not_hear_each_other()
+    public async Task Caches_with_different_names_are_independent()
     {
         var caches = await StartAsync(hasSecondLevel: false);
         var others = _hosts.Select(static host => host.Services.GetRequiredService<IFusionCacheProvider>().GetCache("other")).ToArray();
         await FillAsync([.. caches, .. others], "k");
         await others[0].RemoveAsync("k");
-        await HearAsync(others);
-        await HearAsync(caches);
+        await WaitForNotificationsAsync(others);
+        await WaitForNotificationsAsync(caches);
         Assert.Equal([1, 1, 1, 0, 0, 0], Read([.. caches, .. others], "k"));
     }
 
     [Fact]
-    public async Task A_server_that_is_replaced_costs_nothing_and_one_that_is_killed_everything()
+    public async Task A_graceful_replacement_evicts_nothing_and_a_crash_clears_the_cache()
     {
         var caches = await StartAsync(hasSecondLevel: false);
         await FillAsync(caches, "k");
         await _hosts[1].StopAsync();
         caches[1] = await AddAsync(hasSecondLevel: false);
-        await HearAsync(caches);
+        await WaitForNotificationsAsync(caches);
         Assert.Equal([1, 0, 1], Read(caches, "k"));
 
         _hosts[2].Services.GetRequiredService<Network>().Abort();
@@ -95,14 +95,14 @@ public sealed class BackplaneTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Bytes_that_are_no_message_count_as_one_that_was_missed()
+    public async Task A_malformed_message_is_treated_as_a_missed_message()
     {
         var caches = await StartAsync(hasSecondLevel: false);
         await FillAsync(caches, "k");
         caches[0].RemoveBackplane();
         var node = _hosts[0].Services.GetRequiredService<Network>();
-        await using var stranger = node.Streams.Broadcast<byte[]>($"fusion-cache/1/FusionCache.Backplane:{FusionCacheOptions.BackplaneWireFormatVersion}");
-        await stranger.SendAsync([0, 255, 255]);
+        await using var rawSender = node.Streams.Broadcast<byte[]>($"fusion-cache/1/FusionCache.Backplane:{FusionCacheOptions.BackplaneWireFormatVersion}");
+        await rawSender.SendAsync([0, 255, 255]);
         await BusyMachine.UntilAsync(() => Read(caches, "k") is [1, 0, 0]);
     }
 
@@ -114,7 +114,7 @@ public sealed class BackplaneTests : IAsyncDisposable
         var hanging = new HangingCache(_secondLevel);
         caches[1].SetupDistributedCache(hanging, new FusionCacheSystemTextJsonSerializer());
         await caches[0].SetAsync("slow", 2);
-        await hanging.Entered.Task.WaitAsync(BusyMachine.Patience);
+        await hanging.Entered.Task.WaitAsync(BusyMachine.Timeout);
         await caches[0].RemoveAsync("removed");
         await BusyMachine.UntilAsync(() => Read(caches, "removed") is [0, 0, 0]);
         hanging.Released.SetResult();
@@ -135,17 +135,17 @@ public sealed class BackplaneTests : IAsyncDisposable
     private static async Task FillAsync(IFusionCache[] caches, params string[] keys)
     {
         foreach (var (cache, key) in caches.SelectMany(cache => keys.Select(key => (cache, key))))
-            await cache.SetAsync(key, 1, Quiet, [$"of {key}"]);
+            await cache.SetAsync(key, 1, LocalOnly, [$"of {key}"]);
     }
 
     /// <summary>Waits until all earlier notifications have arrived: each cache removes a marker entry, and all others must evict it.</summary>
-    private static async Task HearAsync(IFusionCache[] caches)
+    private static async Task WaitForNotificationsAsync(IFusionCache[] caches)
     {
-        foreach (var speaker in caches)
+        foreach (var sender in caches)
         {
             var mark = Guid.NewGuid().ToString();
             await FillAsync(caches, mark);
-            await speaker.RemoveAsync(mark);
+            await sender.RemoveAsync(mark);
             await BusyMachine.UntilAsync(() => Read(caches, mark).Sum() == 0);
         }
     }
@@ -153,7 +153,7 @@ public sealed class BackplaneTests : IAsyncDisposable
     private async Task<IFusionCache[]> StartAsync(bool hasSecondLevel)
     {
         IFusionCache[] caches = [await AddAsync(hasSecondLevel), await AddAsync(hasSecondLevel), await AddAsync(hasSecondLevel)];
-        await HearAsync(caches);
+        await WaitForNotificationsAsync(caches);
         return caches;
     }
 

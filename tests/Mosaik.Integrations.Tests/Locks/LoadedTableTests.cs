@@ -6,7 +6,7 @@ namespace Mosaik.Integrations.Tests.Locks;
 public sealed class LoadedTableTests
 {
     [Theory, InlineData(100, false), InlineData(200, true)]
-    public void A_lock_that_was_granted_anew_meanwhile_is_lost(long grantedAt, bool isLost)
+    public void A_lock_that_was_granted_again_in_the_meantime_is_lost(long grantedAt, bool isLost)
     {
         var (holder, lease) = (new LockSessionCore(1, TimeSpan.FromSeconds(10)), TimeSpan.FromSeconds(10));
         var (own, others) = (new LockTableCore(holder), new LockTableCore(new LockSessionCore(2, lease)));

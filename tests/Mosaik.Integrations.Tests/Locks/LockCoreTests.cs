@@ -15,7 +15,7 @@ public sealed class LockCoreTests
     public LockCoreTests() => _table = new LockTableCore(_session, capacity: 3);
 
     [Fact]
-    public void An_end_of_a_lease_that_a_later_sign_has_overtaken_does_nothing()
+    public void A_lease_expiry_that_follows_a_newer_renewal_is_ignored()
     {
         _table.Apply(new(LockVerb.Acquire, Other, TimeSpan.FromHours(5), Lease, 1, "job"), 0);
         Assert.Equal(Lease, _session.NextCommandAt);
@@ -43,7 +43,7 @@ public sealed class LockCoreTests
     }
 
     [Fact]
-    public void A_holder_that_stood_still_has_lost_its_lock_although_a_renewal_gets_through_and_keeps_others_out_until_it_lets_go()
+    public void A_stalled_holder_loses_its_lock_despite_a_renewal_and_blocks_others_until_it_releases()
     {
         var claim = _session.Open("job", waits: true, this);
         Assert.Equal([ClaimEvent.Held], Send());
@@ -56,7 +56,7 @@ public sealed class LockCoreTests
     }
 
     [Fact]
-    public void A_lock_that_is_granted_under_an_old_sign_is_told_after_a_renewal()
+    public void A_grant_on_an_old_lease_is_reported_only_after_a_renewal()
     {
         _session.Open("job", waits: true, this);
         var commands = _session.TakeCommands();
@@ -66,7 +66,7 @@ public sealed class LockCoreTests
     }
 
     [Fact]
-    public void A_loaded_table_tells_what_was_lost_and_granted_meanwhile_and_keeps_the_order_of_the_queue()
+    public void Loading_a_snapshot_reports_lost_and_granted_locks_and_keeps_the_queue_order()
     {
         var lost = _session.Open("lost", waits: true, this);
         Send();
@@ -85,7 +85,7 @@ public sealed class LockCoreTests
     }
 
     [Fact]
-    public void A_full_table_says_so()
+    public void A_full_table_rejects_further_locks()
     {
         for (var i = 0; i < 4; i++)
             _session.Open($"{i}", waits: true, this);

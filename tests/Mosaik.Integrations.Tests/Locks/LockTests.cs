@@ -17,7 +17,7 @@ public sealed class LockTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void One_holds_it_and_those_who_wait_get_it_in_their_order_at_once_with_growing_tokens() => _world.Run(async () =>
+    public void Waiters_acquire_a_released_lock_immediately_in_order_with_increasing_tokens() => _world.Run(async () =>
     {
         var servers = await StartAsync();
         var held = await servers[0].Locks.AcquireLockAsync("job");
@@ -94,7 +94,7 @@ public sealed class LockTests : IDisposable
     });
 
     [Fact]
-    public void Who_gives_up_waiting_leaves_the_queue() => _world.Run(async () =>
+    public void A_waiter_that_times_out_or_cancels_leaves_the_queue() => _world.Run(async () =>
     {
         var servers = await StartAsync();
         var held = await servers[0].Locks.AcquireLockAsync("job");
@@ -111,7 +111,7 @@ public sealed class LockTests : IDisposable
 
     [Theory]
     [InlineData(true), InlineData(false)]
-    public void A_holder_that_is_cut_off_is_told_before_another_has_the_lock(bool leads) => _world.Run(async () =>
+    public void An_isolated_holder_is_notified_before_another_acquires_the_lock(bool leads) => _world.Run(async () =>
     {
         var servers = await StartAsync();
         var holder = servers.First(server => server.Locks.When.IsLeader().IsMet == leads);
@@ -134,7 +134,7 @@ public sealed class LockTests : IDisposable
     });
 
     [Fact]
-    public void A_lock_outlives_the_death_of_the_leader_and_the_replacement_of_all_other_servers() => _world.Run(async () =>
+    public void A_lock_survives_a_leader_failure_and_the_replacement_of_all_other_servers() => _world.Run(async () =>
     {
         var servers = await StartAsync();
         var (leader, holder) = (servers.Single(static s => s.Locks.When.IsLeader().IsMet), servers.First(static s => !s.Locks.When.IsLeader().IsMet));
@@ -150,7 +150,7 @@ public sealed class LockTests : IDisposable
     });
 
     [Fact]
-    public void When_its_node_leaves_a_holder_is_told_and_those_who_wait_fail() => _world.Run(async () =>
+    public void When_a_node_leaves_its_holders_are_notified_and_its_waiters_fail() => _world.Run(async () =>
     {
         var server = (await StartAsync())[0];
         var held = await server.Locks.AcquireLockAsync("job");
@@ -167,7 +167,7 @@ public sealed class LockTests : IDisposable
     [InlineData("node", "shut down or left"), InlineData("provider", "shut down or left"), InlineData("partition", "could not reach a quorum")]
     public void The_warning_for_a_lost_lock_names_its_cause(string cause, string expected) => _world.Run(async () =>
     {
-        using var log = new Lines();
+        using var log = new CapturedLog();
         using var loggers = new LoggerFactory([log]);
         await JoinAsync();
         await JoinAsync();
@@ -180,12 +180,12 @@ public sealed class LockTests : IDisposable
         else
             await (cause == "node" ? node.DisposeAsync() : locks.DisposeAsync());
         await WaitAsync(20);
-        Assert.Contains(expected, Assert.Single(log.Alarms));
+        Assert.Contains(expected, Assert.Single(log.Warnings));
         await held.DisposeAsync();
     });
 
     [Fact]
-    public void Tokens_grow_also_when_all_servers_have_lost_their_memory() => _world.Run(async () =>
+    public void Tokens_increase_even_after_all_servers_restart_without_their_state() => _world.Run(async () =>
     {
         var servers = await StartAsync();
         var before = TokenOf(await servers[0].Locks.AcquireLockAsync("job"));
@@ -194,7 +194,7 @@ public sealed class LockTests : IDisposable
     });
 
     [Fact]
-    public void Locks_are_refused_where_a_split_would_give_them_twice() => _world.Run(async () =>
+    public void Locks_require_a_quorum_configuration() => _world.Run(async () =>
     {
         var node = await _world.StartAsync("shop");
         Assert.Contains("Mosaik:Replicas", Assert.Throws<MosaikConfigurationException>(() => new MosaikLockProvider(node)).Message);
@@ -202,7 +202,7 @@ public sealed class LockTests : IDisposable
 
     /// <summary>Runs three seeds by default. Set <c>MOSAIK_LOCK_SEEDS=500</c> for more.</summary>
     [Fact]
-    public void Whatever_is_cut_never_two_count_on_a_lock_and_in_the_end_it_is_free()
+    public void Under_random_partitions_a_lock_never_has_two_holders_and_is_eventually_free()
     {
         var seeds = int.TryParse(Environment.GetEnvironmentVariable("MOSAIK_LOCK_SEEDS"), out var count) ? count : 3;
         for (var seed = 1; seed <= seeds; seed++)

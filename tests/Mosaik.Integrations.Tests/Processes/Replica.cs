@@ -29,7 +29,7 @@ internal sealed class Replica : IDisposable
             },
         };
         _process.OutputDataReceived += (_, line) => OnLine(line.Data);
-        _process.ErrorDataReceived += (_, line) => Note(line.Data);
+        _process.ErrorDataReceived += (_, line) => AddToLog(line.Data);
         _process.Start();
         _process.BeginOutputReadLine();
         _process.BeginErrorReadLine();
@@ -38,10 +38,10 @@ internal sealed class Replica : IDisposable
     public string Name { get; }
 
     /// <summary>The address of its node, in the format of the <c>Peers</c> setting.</summary>
-    public Task<string> Node => _node.Task.WaitAsync(BusyMachine.Patience);
+    public Task<string> Node => _node.Task.WaitAsync(BusyMachine.Timeout);
 
     /// <summary>Its HTTP address, available once all integrations have started.</summary>
-    public Task<string> Url => _url.Task.WaitAsync(BusyMachine.Patience);
+    public Task<string> Url => _url.Task.WaitAsync(BusyMachine.Timeout);
 
     /// <summary>The end of its log.</summary>
     public IEnumerable<string> Log => _lines.TakeLast(15);
@@ -49,7 +49,7 @@ internal sealed class Replica : IDisposable
     public async Task StopAsync()
     {
         _process.StandardInput.Close();
-        await _process.WaitForExitAsync().WaitAsync(BusyMachine.Patience);
+        await _process.WaitForExitAsync().WaitAsync(BusyMachine.Timeout);
         Assert.Equal(0, _process.ExitCode);
     }
 
@@ -81,12 +81,12 @@ internal sealed class Replica : IDisposable
                 _url.TrySetException(ended);
                 break;
             default:
-                Note(line);
+                AddToLog(line);
                 break;
         }
     }
 
-    private void Note(string? line)
+    private void AddToLog(string? line)
     {
         if (line is not null)
             _lines.Enqueue($"{Name}: {line[..Math.Min(line.Length, 400)]}");

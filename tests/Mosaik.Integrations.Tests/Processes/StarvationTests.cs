@@ -22,7 +22,7 @@ public sealed class StarvationTests
             string[] steps =
                 ["replicated", "cache: 7, True", "elected", "kept: True, True", "warned", "application ran: False, False", "on the pool: True, True"];
             foreach (var step in steps)
-                Assert.Equal(step, await process.StandardOutput.ReadLineAsync().WaitAsync(BusyMachine.Patience));
+                Assert.Equal(step, await process.StandardOutput.ReadLineAsync().WaitAsync(BusyMachine.Timeout));
         }
         finally
         {

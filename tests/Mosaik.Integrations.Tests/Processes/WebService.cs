@@ -9,62 +9,62 @@ namespace Mosaik.Integrations.Tests.Processes;
 internal sealed class WebService : IDisposable
 {
     /// <summary>The slot whose replica can be isolated from the others.</summary>
-    public const int Cuttable = 2;
+    public const int IsolatableSlot = 2;
 
-    private readonly HttpClient _browser = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Patience };
+    private readonly HttpClient _browser = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Timeout };
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("mosaik-service-");
     private readonly Socket[] _siloPorts = [ReservePort(), ReservePort(), ReservePort()];
     private readonly Replica?[] _running = new Replica?[3];
-    private readonly List<Replica> _lives = [];
+    private readonly List<Replica> _started = [];
 
     /// <summary>The slots in which a replica is running.</summary>
-    public int[] Running => [.. Enumerable.Range(0, _running.Length).Where(place => _running[place] is not null)];
+    public int[] Running => [.. Enumerable.Range(0, _running.Length).Where(slot => _running[slot] is not null)];
 
-    public string Log => string.Join('\n', _lives.SelectMany(static life => life.Log));
+    public string Log => string.Join('\n', _started.SelectMany(static replica => replica.Log));
 
-    public Replica this[int place] => _running[place] ?? throw new InvalidOperationException($"Nothing runs in place {place}.");
+    public Replica this[int slot] => _running[slot] ?? throw new InvalidOperationException($"Nothing runs in place {slot}.");
 
     /// <summary>Starts a replica in every empty slot, and waits until all are ready and connected.</summary>
     public async Task StartAsync()
     {
-        foreach (var place in Enumerable.Range(0, _running.Length).Except(Running))
+        foreach (var slot in Enumerable.Range(0, _running.Length).Except(Running))
         {
             var peer = Running is [var first, ..] ? await this[first].Node : "";
-            _lives.Add(_running[place] = new Replica($"{place}.{_lives.Count}",
+            _started.Add(_running[slot] = new Replica($"{slot}.{_started.Count}",
             [
-                "Urls=http://127.0.0.1:0", $"SiloPort={((IPEndPoint)_siloPorts[place].LocalEndPoint!).Port}", $"CanBeCut={place == Cuttable}", // it is bound
+                "Urls=http://127.0.0.1:0", $"SiloPort={((IPEndPoint)_siloPorts[slot].LocalEndPoint!).Port}", $"CanBeCut={slot == IsolatableSlot}", // it is bound
                 "Mosaik:Key=a key that only these tests have", "Mosaik:Replicas=3", "Mosaik:Listen=127.0.0.1:0", $"Mosaik:Peers={peer}",
-                $"Mosaik:DataDirectory={Path.Combine(_folder.FullName, $"{place}")}",
+                $"Mosaik:DataDirectory={Path.Combine(_folder.FullName, $"{slot}")}",
             ]));
         }
 
-        await BusyMachine.UntilAsync(async () => !(await AskAllAsync("/ready")).Contains(null));
-        await UntilAllSayAsync("/others", "2");
+        await BusyMachine.UntilAsync(async () => !(await GetFromAllAsync("/ready")).Contains(null));
+        await UntilAllReturnAsync("/others", "2");
     }
 
-    public Task StopAsync(int place) => Take(place).StopAsync();
+    public Task StopAsync(int slot) => Take(slot).StopAsync();
 
-    public void Kill(int place) => Take(place).Kill();
+    public void Kill(int slot) => Take(slot).Kill();
 
     /// <summary>Returns the response body, or null if the status is not a success.</summary>
-    public async Task<string?> TryAskAsync(int place, string path, string source = "none")
+    public async Task<string?> TryGetAsync(int slot, string path, string source = "none")
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, await this[place].Url + path) { Headers = { { "Source", source } } };
+        using var request = new HttpRequestMessage(HttpMethod.Get, await this[slot].Url + path) { Headers = { { "Source", source } } };
         using var answer = await _browser.SendAsync(request);
         return answer.IsSuccessStatusCode ? await answer.Content.ReadAsStringAsync() : null;
     }
 
-    public async Task<string> AskAsync(int place, string path) =>
-        await TryAskAsync(place, path) ?? throw new HttpRequestException($"Replica {this[place].Name} has failed at {path}.");
+    public async Task<string> GetAsync(int slot, string path) =>
+        await TryGetAsync(slot, path) ?? throw new HttpRequestException($"Replica {this[slot].Name} has failed at {path}.");
 
-    public Task<string?[]> AskAllAsync(string path, string source = "none") => Task.WhenAll(Running.Select(place => TryAskAsync(place, path, source)));
+    public Task<string?[]> GetFromAllAsync(string path, string source = "none") => Task.WhenAll(Running.Select(slot => TryGetAsync(slot, path, source)));
 
-    public Task UntilAllSayAsync(string path, string answer) =>
-        BusyMachine.UntilAsync(async () => (await AskAllAsync(path)).All(text => text == answer), $"all say {answer} at {path}");
+    public Task UntilAllReturnAsync(string path, string answer) =>
+        BusyMachine.UntilAsync(async () => (await GetFromAllAsync(path)).All(text => text == answer), $"all say {answer} at {path}");
 
     public void Dispose()
     {
-        _lives.ForEach(static life => life.Dispose());
+        _started.ForEach(static replica => replica.Dispose());
         Array.ForEach(_siloPorts, static port => port.Dispose());
         _browser.Dispose();
         _folder.Delete(recursive: true);
@@ -82,10 +82,10 @@ internal sealed class WebService : IDisposable
         return socket;
     }
 
-    private Replica Take(int place)
+    private Replica Take(int slot)
     {
-        var replica = this[place];
-        _running[place] = null;
+        var replica = this[slot];
+        _running[slot] = null;
         return replica;
     }
 }

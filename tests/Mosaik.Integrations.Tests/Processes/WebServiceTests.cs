@@ -24,14 +24,14 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
-    public async Task All_pieces_go_on_through_a_cut_a_killed_server_a_rolling_restart_and_the_death_of_all()
+    public async Task All_integrations_survive_a_partition_a_kill_a_rolling_restart_and_a_full_outage()
     {
         await _service.StartAsync();
-        await _service.AskAsync(0, "/visit/as/ann");
+        await _service.GetAsync(0, "/visit/as/ann");
         await UseAllAsync("started");
-        await _service.AskAsync(0, "/alarm/first");
+        await _service.GetAsync(0, "/alarm/first");
 
-        await ChatAsync(cut: TimeSpan.FromSeconds(12));
+        await ChatAsync(partition: TimeSpan.FromSeconds(12));
         await UseAllAsync("after the cut");
 
         await KillOneAsync();
@@ -39,21 +39,21 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         await _service.StartAsync();
 
         // Nobody uses the session or writes the setting while all three are replaced.
-        foreach (var place in _service.Running)
+        foreach (var slot in _service.Running)
         {
-            await _service.StopAsync(place);
+            await _service.StopAsync(slot);
             await _service.StartAsync();
         }
 
         await UseAllAsync("after the rolling restart");
-        await _service.AskAsync(1, "/alarm/second");
+        await _service.GetAsync(1, "/alarm/second");
 
         // Keys, settings, fencing tokens, the membership table, grain state and reminders are persisted. Sessions are not.
         Array.ForEach(_service.Running, _service.Kill);
         await _service.StartAsync();
         _visits = 0;
         await UseAllAsync("after the death of all");
-        await BusyMachine.UntilAsync(async () => (await _service.AskAllAsync("/alarm")).Contains("first,second"), "the reminder activates its grain");
+        await BusyMachine.UntilAsync(async () => (await _service.GetFromAllAsync("/alarm")).Contains("first,second"), "the reminder activates its grain");
         await Task.WhenAll(_service.Running.Select(_service.StopAsync));
     }
 
@@ -61,7 +61,7 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
     {
         output.WriteLine($"{DateTime.Now:HH:mm:ss.fff} {when}");
         await VisitAsync();
-        await Task.WhenAll([ChatAsync(), LockInTurnAsync(), FindGrainAsync(), CountTogetherAsync(), ChangeSettingAsync(), CallByNameAsync(), .. Caches.Select(RemoveAsync)]);
+        await Task.WhenAll([ChatAsync(), LockInTurnAsync(), FindGrainAsync(), CheckSharedLimitAsync(), ChangeSettingAsync(), CallByNameAsync(), .. Caches.Select(RemoveAsync)]);
     }
 
     /// <summary>
@@ -76,39 +76,39 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         var entries = await Task.WhenAll(Caches.Where(static cache => cache != "hybrid").Select(FillAsync));
         await LockAsync(victim);
         var inheriting = LockAsync(heir);
-        Assert.Equal("", await _service.AskAsync((victim + 2) % 3, "/lock/1"));
+        Assert.Equal("", await _service.GetAsync((victim + 2) % 3, "/lock/1"));
         Assert.False(inheriting.IsCompleted, "two have the lock");
 
         _service.Kill(victim);
-        await Task.WhenAll([inheriting, VisitAsync(), ChatAsync(), .. entries.Select(UntilForgottenAsync)]);
-        await _service.AskAsync(heir, "/unlock");
+        await Task.WhenAll([inheriting, VisitAsync(), ChatAsync(), .. entries.Select(UntilInvalidatedAsync)]);
+        await _service.GetAsync(heir, "/unlock");
     }
 
     private async Task VisitAsync()
     {
-        foreach (var place in _service.Running)
-            Assert.Equal($"ann {++_visits}", await _service.AskAsync(place, "/visit"));
+        foreach (var slot in _service.Running)
+            Assert.Equal($"ann {++_visits}", await _service.GetAsync(slot, "/visit"));
     }
 
     /// <summary>
     /// One client per server sends messages, optionally during a partition. Every client must receive each message once, in its sender's
     /// order.
     /// </summary>
-    private async Task ChatAsync(TimeSpan? cut = null)
+    private async Task ChatAsync(TimeSpan? partition = null)
     {
         const int Rounds = 10;
-        var clients = await Task.WhenAll(_service.Running.Select(async place => await ChatClient.ConnectAsync(new Uri(await _service[place].Url))));
+        var clients = await Task.WhenAll(_service.Running.Select(async slot => await ChatClient.ConnectAsync(new Uri(await _service[slot].Url))));
         try
         {
-            if (cut is not null)
-                await _service.AskAsync(WebService.Cuttable, "/cut/true");
-            var end = Task.Delay(cut ?? TimeSpan.Zero);
+            if (partition is not null)
+                await _service.GetAsync(WebService.IsolatableSlot, "/cut/true");
+            var end = Task.Delay(partition ?? TimeSpan.Zero);
             var said = Array.ConvertAll(clients, static client => Enumerable.Range(0, Rounds).Select(round => $"{client.Id} {round}").ToList());
             for (var round = 0; round < Rounds; round++)
                 await Task.WhenAll(clients.Select((client, i) => client.SayAsync(said[i][round])));
             await end;
-            if (cut is not null)
-                await _service.AskAsync(WebService.Cuttable, "/cut/false");
+            if (partition is not null)
+                await _service.GetAsync(WebService.IsolatableSlot, "/cut/false");
             foreach (var client in clients)
             {
                 var heard = await client.TakeAsync(Rounds * clients.Length);
@@ -123,18 +123,18 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
 
     private async Task LockInTurnAsync()
     {
-        var places = _service.Running;
-        foreach (var (place, other) in places.Zip([.. places[1..], places[0]]))
+        var slots = _service.Running;
+        foreach (var (slot, other) in slots.Zip([.. slots[1..], slots[0]]))
         {
-            await LockAsync(place);
-            Assert.Equal("", await _service.AskAsync(other, "/lock/0"));
-            await _service.AskAsync(place, "/unlock");
+            await LockAsync(slot);
+            Assert.Equal("", await _service.GetAsync(other, "/lock/0"));
+            await _service.GetAsync(slot, "/unlock");
         }
     }
 
-    private async Task LockAsync(int place)
+    private async Task LockAsync(int slot)
     {
-        var token = long.Parse(await _service.AskAsync(place, $"/lock/{BusyMachine.Patience.TotalSeconds}"), CultureInfo.InvariantCulture);
+        var token = long.Parse(await _service.GetAsync(slot, $"/lock/{BusyMachine.Timeout.TotalSeconds}"), CultureInfo.InvariantCulture);
         Assert.True(token > _fencingToken, $"the fencing token {token} comes after {_fencingToken}");
         _fencingToken = token;
     }
@@ -144,26 +144,26 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
     /// </summary>
     private async Task<int> FindGrainAsync()
     {
-        await _service.UntilAllSayAsync("/silos", $"{_service.Running.Length}");
+        await _service.UntilAllReturnAsync("/silos", $"{_service.Running.Length}");
         string?[] homes = [];
-        await BusyMachine.UntilAsync(async () => (homes = [.. (await _service.AskAllAsync("/grain")).Distinct()]) is [not null]);
-        return Assert.Single(_service.Running, place => _service[place].Name == homes[0]);
+        await BusyMachine.UntilAsync(async () => (homes = [.. (await _service.GetFromAllAsync("/grain")).Distinct()]) is [not null]);
+        return Assert.Single(_service.Running, slot => _service[slot].Name == homes[0]);
     }
 
     /// <summary>Checks the shared rate limit. Retries, because just after a partition two leaders can each grant the full limit.</summary>
-    private Task CountTogetherAsync() => BusyMachine.UntilAsync(async () =>
+    private Task CheckSharedLimitAsync() => BusyMachine.UntilAsync(async () =>
     {
         var path = $"/limited/{NewName()}";
-        var answers = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => _service.AskAllAsync(path)));
+        var answers = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => _service.GetFromAllAsync(path)));
         return answers.SelectMany(static round => round).Count(static answer => answer == "passed") == 10;
     });
 
     private async Task ChangeSettingAsync()
     {
-        await _service.UntilAllSayAsync("/setting", _color);
+        await _service.UntilAllReturnAsync("/setting", _color);
         _color = NewName();
-        await BusyMachine.UntilAsync(async () => await _service.TryAskAsync(_service.Running[^1], $"/setting/{_color}") is not null);
-        await _service.UntilAllSayAsync("/setting", _color);
+        await BusyMachine.UntilAsync(async () => await _service.TryGetAsync(_service.Running[^1], $"/setting/{_color}") is not null);
+        await _service.UntilAllReturnAsync("/setting", _color);
     }
 
     /// <summary>Requests from an <see cref="HttpClient"/> and from YARP are balanced over exactly the running replicas.</summary>
@@ -175,19 +175,19 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
             {
                 HashSet<string?> names = [];
                 for (var i = 0; i < 4; i++)
-                    names.Add(await _service.TryAskAsync(_service.Running[0], path));
-                return names.SetEquals(_service.Running.Select(place => _service[place].Name));
+                    names.Add(await _service.TryGetAsync(_service.Running[0], path));
+                return names.SetEquals(_service.Running.Select(slot => _service[slot].Name));
             });
         }
     }
 
     private async Task RemoveAsync(string cache)
     {
-        foreach (var place in _service.Running)
+        foreach (var slot in _service.Running)
         {
             var entry = await FillAsync(cache);
-            await _service.AskAsync(place, $"{entry}/remove");
-            await UntilForgottenAsync(entry);
+            await _service.GetAsync(slot, $"{entry}/remove");
+            await UntilInvalidatedAsync(entry);
         }
     }
 
@@ -201,14 +201,14 @@ public sealed class WebServiceTests(ITestOutputHelper output) : IDisposable
         await BusyMachine.UntilAsync(async () =>
         {
             entry = $"/{cache}/{NewName()}";
-            await _service.AskAllAsync(entry, source: "old");
-            return (await _service.AskAllAsync(entry, source: "new")).All(static text => text == "old");
+            await _service.GetFromAllAsync(entry, source: "old");
+            return (await _service.GetFromAllAsync(entry, source: "new")).All(static text => text == "old");
         });
         return entry;
     }
 
-    private Task UntilForgottenAsync(string entry) =>
-        BusyMachine.UntilAsync(async () => (await _service.AskAllAsync(entry, source: "new")).All(static text => text == "new"), $"all forget {entry}");
+    private Task UntilInvalidatedAsync(string entry) =>
+        BusyMachine.UntilAsync(async () => (await _service.GetFromAllAsync(entry, source: "new")).All(static text => text == "new"), $"all forget {entry}");
 
     private string NewName() => $"n{Interlocked.Increment(ref _names)}";
 }

@@ -61,7 +61,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
 
         async Task UntilAsync(string servers)
         {
-            using var patience = new CancellationTokenSource(BusyMachine.Patience);
+            using var patience = new CancellationTokenSource(BusyMachine.Timeout);
             foreach (var client in (HttpClient[])[direct, proxied])
             {
                 while (await WhoAnswersAsync(client) != servers)
@@ -71,7 +71,7 @@ public sealed class ServiceDiscoveryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Announced_URLs_named_endpoints_and_other_providers_count()
+    public async Task Announced_URLs_named_endpoints_and_other_providers_are_resolved()
     {
         var app = await StartAsync(
             static services => services.AddServiceDiscovery().AddMosaikServiceEndpointProvider()

@@ -15,7 +15,7 @@ public sealed class SiloShutdownTests
     public static MatrixTheoryData<int, int> Clusters => new([3, 5], Enumerable.Range(1, 20));
 
     [Theory, MemberData(nameof(Clusters))]
-    public void Whoever_is_first_none_waits_for_its_time_out(int count, int seed) => Run(count, seed, (world, silos) =>
+    public void No_silo_waits_for_its_timeout_in_any_shutdown_order(int count, int seed) => Run(count, seed, (world, silos) =>
     {
         var random = new Random(seed);
         world.Links.Default = new LinkConditions { MaxLatency = TimeSpan.FromMilliseconds(1 << random.Next(6)) };
@@ -37,7 +37,7 @@ public sealed class SiloShutdownTests
     /// earlier term.
     /// </summary>
     [Fact]
-    public void The_last_hears_that_it_is_dead_although_the_leader_is_slow_to_reach_it() => Run(3, 1, static async (world, silos) =>
+    public void The_last_silo_gets_its_write_acknowledged_over_a_slow_link_from_the_leader() => Run(3, 1, static async (world, silos) =>
     {
         await silos[1].WriteAsync(SiloStatus.Dead);
         await silos[0].WriteAsync(SiloStatus.Dead);
@@ -54,7 +54,7 @@ public sealed class SiloShutdownTests
     });
 
     [Fact]
-    public void Two_voters_that_stop_at_once_leave_the_table_to_further_silos() => Run(5, 1, static async (world, silos) =>
+    public void The_table_stays_available_when_two_voters_stop_together() => Run(5, 1, static async (world, silos) =>
     {
         await silos[1].WriteAsync(SiloStatus.Dead);
         await silos[2].WriteAsync(SiloStatus.Dead);
@@ -64,7 +64,7 @@ public sealed class SiloShutdownTests
     });
 
     [Fact]
-    public void The_leader_does_not_give_a_voters_place_to_a_silo_that_has_just_gone() => Run(4, 1, static async (world, silos) =>
+    public void The_leader_does_not_promote_a_silo_that_has_just_left() => Run(4, 1, static async (world, silos) =>
     {
         await silos[3].WriteAsync(SiloStatus.Dead);
         await silos[1].WriteAsync(SiloStatus.Dead);
@@ -75,7 +75,7 @@ public sealed class SiloShutdownTests
     });
 
     [Fact]
-    public void One_that_the_others_can_do_without_goes_at_once() => Run(3, 1, static async (world, silos) =>
+    public void A_silo_that_the_quorum_does_not_need_leaves_immediately() => Run(3, 1, static async (world, silos) =>
     {
         await silos[1].WriteAsync(SiloStatus.Dead);
         var start = world.Time.GetTimestamp();
@@ -84,7 +84,7 @@ public sealed class SiloShutdownTests
     });
 
     [Fact]
-    public void One_that_stops_during_an_election_stays_for_the_last() => Run(3, 1, static async (world, silos) =>
+    public void A_silo_that_stops_during_an_election_waits_for_the_last_silo() => Run(3, 1, static async (world, silos) =>
     {
         await silos[0].WriteAsync(SiloStatus.Dead);
         await silos[1].WriteAsync(SiloStatus.Dead);
@@ -97,7 +97,7 @@ public sealed class SiloShutdownTests
     });
 
     [Fact]
-    public void One_that_is_left_alone_stays_no_longer() => Run(3, 1, static async (world, silos) =>
+    public void A_stopping_silo_leaves_when_it_is_the_only_one_left() => Run(3, 1, static async (world, silos) =>
     {
         await silos[0].WriteAsync(SiloStatus.Dead);
         await silos[0].LeaveAsync();

@@ -15,8 +15,8 @@ public sealed class SiloStorageTests : IAsyncDisposable
     private readonly IHost _host = Hosts.Build(
         static services => services.AddOrleans(static silo => silo.UseMosaikClustering()
             .AddMosaikGrainStorage("stored")
-            .AddMosaikGrainStorageAsDefault(static options => (options.IsStored, options.Timeout) = (false, BusyMachine.Patience))
-            .UseMosaikReminders(static options => (options.IsStored, options.Timeout) = (false, BusyMachine.Patience))).AddMosaik("shop", Hosts.Curt),
+            .AddMosaikGrainStorageAsDefault(static options => (options.IsStored, options.Timeout) = (false, BusyMachine.Timeout))
+            .UseMosaikReminders(static options => (options.IsStored, options.Timeout) = (false, BusyMachine.Timeout))).AddMosaik("shop", Hosts.FastShutdown),
         "Replicas=1");
 
     public ValueTask DisposeAsync() => ((IAsyncDisposable)_host).DisposeAsync();

@@ -18,50 +18,50 @@ namespace Mosaik.Integrations.Tests.Silos;
 /// <summary>Real silos and a real client on loopback.</summary>
 public sealed class SiloTests : IDisposable
 {
-    private readonly Lines _log = new();
+    private readonly CapturedLog _log = new();
 
     public void Dispose() => _log.Dispose();
 
     [Fact]
-    public async Task Silos_form_a_cluster_that_a_client_finds_and_in_which_one_is_replaced_and_all_stop_together()
+    public async Task Silos_form_a_cluster_serve_a_client_replace_one_silo_and_stop_together()
     {
         List<IHost> silos = [Silo("")];
         var peer = Hosts.AddressOf(silos[0]);
         silos.AddRange(Silo(peer), Silo(peer));
-        await Task.WhenAll(silos.Select(static silo => silo.StartAsync())).WaitAsync(BusyMachine.Patience);
+        await Task.WhenAll(silos.Select(static silo => silo.StartAsync())).WaitAsync(BusyMachine.Timeout);
         var client = Build(static services => services.AddOrleansClient(static client => client.UseMosaikClustering()), peer);
-        await client.StartAsync().WaitAsync(BusyMachine.Patience);
+        await client.StartAsync().WaitAsync(BusyMachine.Timeout);
         await UntilAsync(silos[0], active: 3, dead: 0);
         var known = await client.Services.GetRequiredService<IClusterClient>().GetGrain<IManagementGrain>(0).GetDetailedHosts(onlyActive: true);
         Assert.Equal(silos.Select(AddressOf).Order(), known.Select(static silo => silo.SiloAddress).Order());
-        await Hosts.EndAsync(client);
+        await Hosts.StopAsync(client);
 
-        await Hosts.EndAsync(silos[0]);
+        await Hosts.StopAsync(silos[0]);
         silos[0] = Silo(Hosts.AddressOf(silos[1]));
-        await silos[0].StartAsync().WaitAsync(BusyMachine.Patience);
-        await silos[0].Services.GetRequiredService<MembershipGroup>().When.RosterComplete().WaitAsync(BusyMachine.Patience);
+        await silos[0].StartAsync().WaitAsync(BusyMachine.Timeout);
+        await silos[0].Services.GetRequiredService<MembershipGroup>().When.RosterComplete().WaitAsync(BusyMachine.Timeout);
         await UntilAsync(silos[2], active: 3, dead: 1);
 
         // The slowest silo still has a quorum to record its Dead status.
-        await Task.WhenAll(silos.Select(Hosts.EndAsync)).WaitAsync(BusyMachine.Patience);
-        Assert.DoesNotContain(_log.Alarms, static line => line.Contains("updating status", StringComparison.Ordinal));
+        await Task.WhenAll(silos.Select(Hosts.StopAsync)).WaitAsync(BusyMachine.Timeout);
+        Assert.DoesNotContain(_log.Warnings, static line => line.Contains("updating status", StringComparison.Ordinal));
     }
 
     [Fact]
     public async Task Reminders_start_when_their_table_gets_a_quorum_and_a_silo_stops_without_one()
     {
         var (rolledBack, silo) = (WithReminders(""), WithReminders(""));
-        await Task.WhenAll(rolledBack.StartAsync(), silo.StartAsync()).WaitAsync(BusyMachine.Patience);
+        await Task.WhenAll(rolledBack.StartAsync(), silo.StartAsync()).WaitAsync(BusyMachine.Timeout);
         var (table, grain) = (silo.Services.GetRequiredService<IReminderTable>(), GrainId.Create("cart", "ann"));
         var range = table.ReadRows(0, 0, CancellationToken.None);
         for (var timeouts = 0; timeouts < 2; timeouts++)
             await Assert.ThrowsAsync<OrleansException>(() => table.ReadRows(grain, CancellationToken.None));
-        await Hosts.EndAsync(rolledBack).WaitAsync(BusyMachine.Patience);
+        await Hosts.StopAsync(rolledBack).WaitAsync(BusyMachine.Timeout);
 
         IHost[] others = [WithReminders(Hosts.AddressOf(silo)), WithReminders(Hosts.AddressOf(silo))];
         Array.ForEach(others, static other => other.Services.GetRequiredService<IReminderTable>());
-        Assert.Empty((await range.WaitAsync(BusyMachine.Patience)).Reminders);
-        await Hosts.EndAsync(silo).WaitAsync(BusyMachine.Patience);
+        Assert.Empty((await range.WaitAsync(BusyMachine.Timeout)).Reminders);
+        await Hosts.StopAsync(silo).WaitAsync(BusyMachine.Timeout);
         await Task.WhenAll(others.Select(static other => ((IAsyncDisposable)other).DisposeAsync().AsTask()));
 
         IHost WithReminders(string peer) => Build(
@@ -81,10 +81,10 @@ public sealed class SiloTests : IDisposable
         Assert.False(client.Services.GetRequiredService<Network>().CheckReadiness().IsReady);
 
         IHost[] silos = [.. Enumerable.Range(0, 3).Select(_ => Silo(Hosts.AddressOf(client)))];
-        await Task.WhenAll([starting, .. silos.Select(static silo => silo.StartAsync())]).WaitAsync(BusyMachine.Patience);
+        await Task.WhenAll([starting, .. silos.Select(static silo => silo.StartAsync())]).WaitAsync(BusyMachine.Timeout);
         Assert.NotEmpty(await client.Services.GetRequiredService<IClusterClient>().GetGrain<IManagementGrain>(0).GetHosts(onlyActive: true));
-        await Hosts.EndAsync(client);
-        await Task.WhenAll(silos.Select(Hosts.EndAsync)).WaitAsync(BusyMachine.Patience);
+        await Hosts.StopAsync(client);
+        await Task.WhenAll(silos.Select(Hosts.StopAsync)).WaitAsync(BusyMachine.Timeout);
     }
 
     [Theory]
@@ -113,7 +113,7 @@ public sealed class SiloTests : IDisposable
 
     private static async Task UntilAsync(IHost silo, int active, int dead)
     {
-        using var patience = new CancellationTokenSource(BusyMachine.Patience);
+        using var patience = new CancellationTokenSource(BusyMachine.Timeout);
         await foreach (var snapshot in silo.Services.GetRequiredService<IClusterMembershipService>().MembershipUpdates.WithCancellation(patience.Token))
         {
             var members = snapshot.Members.Values.ToList();
@@ -125,14 +125,14 @@ public sealed class SiloTests : IDisposable
     }
 
     private IHost Silo(string peer) => Build(
-        static services => services.AddOrleans(static silo => silo.UseMosaikClustering(static options => options.Timeout = BusyMachine.Patience)
+        static services => services.AddOrleans(static silo => silo.UseMosaikClustering(static options => options.Timeout = BusyMachine.Timeout)
             .ConfigureEndpoints(IPAddress.Loopback, FreePort(), FreePort())),
         peer);
 
     private IHost Build(Action<IServiceCollection> add, string peer) => Hosts.Build(
         services =>
         {
-            services.AddSingleton<ILoggerProvider>(_log).AddMosaik("shop", Hosts.Curt);
+            services.AddSingleton<ILoggerProvider>(_log).AddMosaik("shop", Hosts.FastShutdown);
             add(services);
         },
         "Replicas=3",

@@ -146,7 +146,7 @@ public sealed class CongestionTests
     }
 
     [Fact]
-    public void Removing_more_than_was_sent_is_a_bug_that_shows()
+    public void Removing_more_than_was_sent_throws()
     {
         var c = new NewReno();
         c.OnPacketSent(T0, 100);

@@ -90,7 +90,7 @@ public sealed class CubicTests
     }
 
     [Fact]
-    public void On_short_paths_the_window_is_that_of_reno()
+    public void With_a_low_rtt_the_window_follows_reno()
     {
         // RTT 5 ms and 20 datagrams: the curve is far slower than Reno.
         var rtt = CongestionTests.Rtt(5);

@@ -27,7 +27,7 @@ public sealed class EcnMarkingTests
     [InlineData(2, 4, 1, 0)]    // ECT(1), which is never sent
     [InlineData(2, 9, 0, 0)]    // more than was sent
     [InlineData(2, 7, 0, 2)]
-    public void Counts_that_do_not_fit_end_the_marking(ulong acknowledged, ulong ect0, ulong ect1, ulong experienced)
+    public void Inconsistent_ecn_counts_disable_marking(ulong acknowledged, ulong ect0, ulong ect1, ulong experienced)
     {
         var marking = new EcnMarking();
         Assert.False(marking.OnAcknowledged(1, true, 8, default, (1, 0, 0)));
@@ -37,7 +37,7 @@ public sealed class EcnMarkingTests
     }
 
     [Fact]
-    public void Marked_packets_that_all_vanish_end_the_marking()
+    public void Loss_of_all_marked_packets_disables_marking()
     {
         var marking = new EcnMarking();
         marking.OnLost(At(2), At(1));
@@ -51,7 +51,7 @@ public sealed class EcnMarkingTests
     }
 
     [Fact]
-    public void A_path_that_has_carried_marks_may_lose_many_at_a_time()
+    public void A_validated_path_tolerates_bursts_of_loss()
     {
         var marking = new EcnMarking();
         marking.OnAcknowledged(1, true, 1, default, (1, 0, 0));
@@ -70,7 +70,7 @@ public sealed class EcnMarkingTests
     }
 
     [Fact]
-    public void Counts_that_do_not_fit_stay_a_reason_when_losses_are_undone()
+    public void Undoing_losses_does_not_clear_a_count_validation_failure()
     {
         var marking = new EcnMarking();
         marking.OnAcknowledged(1, true, 1, default, default);

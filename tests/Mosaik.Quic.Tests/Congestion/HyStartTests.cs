@@ -13,20 +13,20 @@ public sealed class HyStartTests
     [InlineData(80, 90, true)]      // an eighth
     [InlineData(400, 415.9, false)]
     [InlineData(400, 416, true)]    // at most 16 ms
-    public void A_rise_of_the_smallest_round_trip_time_means_care(double before, double after, bool isCareful)
+    public void A_rise_in_min_rtt_enters_conservative_slow_start(double before, double after, bool isConservative)
     {
         var start = new HyStart();
         Round(start, before);
         Round(start, after, HyStart.MinSamples - 1);
         Assert.False(start.IsConservative);
         start.OnSample(Ms(after + 100));
-        Assert.Equal(isCareful, start.IsConservative);
-        Assert.Equal(isCareful ? 300 : 1200, start.GrowthFor(1200));
+        Assert.Equal(isConservative, start.IsConservative);
+        Assert.Equal(isConservative ? 300 : 1200, start.GrowthFor(1200));
         Assert.False(start.IsComplete);
     }
 
     [Fact]
-    public void Five_careful_rounds_end_slow_start_and_a_fall_of_the_time_resumes_it()
+    public void Five_conservative_rounds_end_slow_start_and_a_lower_rtt_resumes_it()
     {
         var start = new HyStart();
         Round(start, 10);

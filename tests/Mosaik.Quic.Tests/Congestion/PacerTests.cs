@@ -93,7 +93,7 @@ public sealed class PacerTests
     }
 
     [Fact]
-    public void A_clock_that_stands_still_gives_no_tokens()
+    public void No_tokens_are_added_unless_the_clock_advances()
     {
         var pacer = new Pacer();
         pacer.Budget(T0, Ms(10), 1_200_000, 1200);

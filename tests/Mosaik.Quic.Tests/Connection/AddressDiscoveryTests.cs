@@ -11,11 +11,11 @@ namespace Mosaik.Quic.Tests.Connection;
 public sealed class AddressDiscoveryTests
 {
     [Theory, InlineData("P-256"), InlineData("P-384"), InlineData("RSA")]
-    public void A_client_is_told_where_it_is_seen_and_again_when_that_changes(string kind)
+    public void The_observed_address_is_reported_initially_and_on_change(string kind)
     {
         using var certificate = NewCertificate(kind);
         // The certificate chain exceeds the anti-amplification limit for an unvalidated address.
-        var (world, client, server, asking) = Ask(CertifiedKey.From(certificate, Enumerable.Repeat(certificate, 12)));
+        var (world, client, server, asking) = StartDiscovery(CertifiedKey.From(certificate, Enumerable.Repeat(certificate, 12)));
         world.RunUntil(() => asking.Core.ObservedAddress is not null);
         Assert.Equal(client.Address, asking.Core.ObservedAddress);
         Assert.Equal(Enumerable.Repeat(certificate.RawData, 13), asking.Core.PeerCertificates);
@@ -26,10 +26,10 @@ public sealed class AddressDiscoveryTests
     }
 
     [Fact]
-    public void A_report_that_is_lost_is_made_again()
+    public void A_lost_report_is_retransmitted()
     {
         using var certificate = NewCertificate("P-256");
-        var (world, client, server, asking) = Ask(CertifiedKey.From(certificate, []));
+        var (world, client, server, asking) = StartDiscovery(CertifiedKey.From(certificate, []));
         var lost = 0;
         world.Filter = datagram => !datagram.From.Equals(server.Address) || !server.Core.Connections.Any(static c => c.IsOpen) || ++lost > 2;
         world.RunUntil(() => lost > 2);
@@ -45,14 +45,14 @@ public sealed class AddressDiscoveryTests
         var key = CertifiedKey.From(own, [])!;
         var shown = key.Chain[0];
         other.PublicKey.EncodedKeyValue.RawData.CopyTo(shown.AsSpan(shown.AsSpan().IndexOf(own.PublicKey.EncodedKeyValue.RawData)));
-        var (world, _, _, asking) = Ask(key);
+        var (world, _, _, asking) = StartDiscovery(key);
         world.RunUntil(() => asking.Closed);
         Assert.Equal((false, (ulong)QuicError.CryptoError + (ulong)TlsAlert.DecryptError), (asking.CloseInfo!.IsRemote, asking.CloseInfo.Code));
         Assert.False(asking.Connected);
     }
 
     [Fact]
-    public void Changed_certificates_verify_nothing_or_the_same_and_never_throw()
+    public void Mutated_certificates_neither_throw_nor_verify_a_wrong_message()
     {
         using var certificate = NewCertificate("P-256");
         var key = CertifiedKey.From(certificate, [])!;
@@ -67,21 +67,21 @@ public sealed class AddressDiscoveryTests
     }
 
     [Fact]
-    public void Nodes_take_no_anonymous_client_and_no_certificate()
+    public void Nodes_reject_anonymous_clients_and_certificates()
     {
-        var (world, _, node, asking) = Ask(key: null);
+        var (world, _, node, asking) = StartDiscovery(key: null);
         world.RunUntil(() => asking.Closed);
         Assert.DoesNotContain(node.Peers, static peer => peer.Connected);
 
         using var certificate = NewCertificate("P-256");
-        (world, var client, var relay, _) = Ask(CertifiedKey.From(certificate, []));
+        (world, var client, var relay, _) = StartDiscovery(CertifiedKey.From(certificate, []));
         var dialling = client.Connect(relay);
         world.RunUntil(() => dialling.Closed);
         Assert.False(dialling.Connected);
     }
 
     [Fact]
-    public void A_report_that_nobody_has_asked_for_ends_the_connection()
+    public void An_unsolicited_report_closes_the_connection()
     {
         var (world, clientNode, serverNode, client, server) = Scenarios.Connected();
         var frames = Forge.Frames((ref writer) => writer.TryWriteAddress(ExtensionFrames.ObservedAddress, 0, clientNode.Address));
@@ -90,7 +90,7 @@ public sealed class AddressDiscoveryTests
         Assert.Equal((false, (ulong)QuicError.FrameEncodingError), (client.CloseInfo!.IsRemote, client.CloseInfo.Code));
     }
 
-    private static (World World, Node Client, Node Server, Peer Asking) Ask(CertifiedKey? key)
+    private static (World World, Node Client, Node Server, Peer Asking) StartDiscovery(CertifiedKey? key)
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");

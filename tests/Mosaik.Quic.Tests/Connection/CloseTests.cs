@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Tests.Connection;
 public sealed class CloseTests
 {
     [Fact]
-    public void Application_close_arrives_with_code_and_reason_and_everything_is_forgotten()
+    public void Application_close_delivers_code_and_reason_and_releases_all_state()
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         client.Close(204, "GracefulShutdown");
@@ -21,10 +21,10 @@ public sealed class CloseTests
     }
 
     [Fact]
-    public void An_ended_connection_gives_its_buffers_back()
+    public void A_closed_connection_returns_its_buffers()
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
-        peer.ReadsAtOnce = false;
+        peer.AutoRead = false;
         var id = client.Open();
         client.Write(id, Scenarios.Bytes(200_000));     // exceeds the initial window: some data is in flight, some is unsent
         world.RunFor(0.012);
@@ -43,7 +43,7 @@ public sealed class CloseTests
     public void Data_received_before_the_close_is_delivered_first()
     {
         (var world, _, _, var client, var peer) = Scenarios.Connected();
-        peer.ReadsAtOnce = false;
+        peer.AutoRead = false;
         var id = client.Open();
         client.Write(id, Scenarios.Bytes(3000), finish: true);
         world.Settle();
@@ -63,7 +63,7 @@ public sealed class CloseTests
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
         var server = world.Add("10.0.0.2:2000");
-        world.Filter = d => d.From.Port != 1000 || HandshakeTests.Types(d.Bytes) == "Initial";
+        world.Filter = d => d.From.Port != 1000 || HandshakeTests.PacketTypes(d.Bytes) == "Initial";
         var peer = client.Connect(server);
         world.RunFor(0.007);
         var accepted = Assert.Single(server.Core.Connections);
@@ -118,7 +118,7 @@ public sealed class CloseTests
     }
 
     [Fact]
-    public void Close_is_repeated_only_in_answer_and_ever_more_rarely()
+    public void Close_is_resent_only_in_response_to_packets_with_exponential_backoff()
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(1);
@@ -143,7 +143,7 @@ public sealed class CloseTests
     }
 
     [Fact]
-    public void Lost_close_is_learnt_from_the_answer_to_the_next_packet()
+    public void Lost_close_is_resent_in_response_to_the_next_packet()
     {
         (var world, _, _, var client, var peer) = Scenarios.Connected();
         world.RunFor(1);
@@ -158,7 +158,7 @@ public sealed class CloseTests
     }
 
     [Fact]
-    public void Draining_side_says_nothing_any_more()
+    public void Draining_side_sends_nothing()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         client.Close(5, "x");
@@ -204,7 +204,7 @@ public sealed class CloseTests
     }
 
     [Fact]
-    public void The_words_of_a_peer_are_one_line_of_text()
+    public void Control_characters_in_the_close_reason_are_replaced()
     {
         (var world, _, _, var client, var peer) = Scenarios.Connected();
         client.Close(1, "\e[31mred\r\n\u202Eflipped");
@@ -284,7 +284,7 @@ public sealed class CloseTests
     }
 
     [Fact]
-    public void Keys_are_gone_after_the_end_and_levels_after_the_handshake()
+    public void Keys_are_discarded_after_the_handshake_and_after_close()
     {
         (var world, _, _, var client, var peer) = Scenarios.Connected();
         world.RunFor(1);

@@ -5,12 +5,12 @@ namespace Mosaik.Quic.Tests.Connection;
 /// <summary>DATAGRAM frames (RFC 9221).</summary>
 public sealed class DatagramTests
 {
-    private static ConnectionSettings Want(ConnectionSettings settings) => settings with { DatagramQueueLength = 10 };
+    private static ConnectionSettings EnableDatagrams(ConnectionSettings settings) => settings with { DatagramQueueLength = 10 };
 
     [Fact]
     public void Datagrams_arrive_once_or_not_at_all()
     {
-        (var world, _, _, var client, var peer) = Scenarios.Connected(client: Want, server: Want);
+        (var world, _, _, var client, var peer) = Scenarios.Connected(client: EnableDatagrams, server: EnableDatagrams);
         world.Profile = new NetworkProfile { Loss = 0.2 };
         List<int> arrived = [];
         for (var i = 0; i < 200; i++)
@@ -28,9 +28,9 @@ public sealed class DatagramTests
     }
 
     [Fact]
-    public void The_largest_one_fills_a_packet_and_a_longer_one_is_refused()
+    public void The_largest_datagram_fills_a_packet_and_a_longer_one_is_rejected()
     {
-        (var world, _, _, var client, var peer) = Scenarios.Connected(client: Want, server: Want);
+        (var world, _, _, var client, var peer) = Scenarios.Connected(client: EnableDatagrams, server: EnableDatagrams);
         world.RunFor(0.5);
         var most = client.Core.MaxDatagramLength;
         Assert.InRange(most, 1414, 1452);
@@ -44,9 +44,9 @@ public sealed class DatagramTests
     }
 
     [Fact]
-    public void The_oldest_of_too_many_is_dropped_and_counted()
+    public void A_full_queue_drops_and_counts_the_oldest_datagram()
     {
-        (var world, _, _, var client, var peer) = Scenarios.Connected(client: Want, server: Want);
+        (var world, _, _, var client, var peer) = Scenarios.Connected(client: EnableDatagrams, server: EnableDatagrams);
         world.RunFor(0.5);
         for (byte i = 0; i < 13; i++)
             Assert.True(client.Core.TrySendDatagram([i]));
@@ -62,9 +62,9 @@ public sealed class DatagramTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Both_sides_have_to_want_them(bool doesClient)
+    public void Both_sides_must_enable_datagrams(bool enableOnClient)
     {
-        (var world, _, _, var client, _) = Scenarios.Connected(client: doesClient ? Want : null, server: doesClient ? null : Want);
+        (var world, _, _, var client, _) = Scenarios.Connected(client: enableOnClient ? EnableDatagrams : null, server: enableOnClient ? null : EnableDatagrams);
         world.RunFor(0.5);
         Assert.Equal(0, client.Core.MaxDatagramLength);
         Assert.False(client.Core.TrySendDatagram([1]));

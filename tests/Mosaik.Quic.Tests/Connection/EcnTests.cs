@@ -4,7 +4,7 @@ namespace Mosaik.Quic.Tests.Connection;
 public sealed class EcnTests
 {
     [Fact]
-    public void Marks_of_routers_slow_a_sender_down_without_losses()
+    public void Congestion_marks_slow_the_sender_without_loss()
     {
         var profile = new NetworkProfile { CongestionMarks = 0.02, BytesPerSecond = 5_000_000, QueueBytes = 10_000_000 };
         (var client, _, var marked, var plain) = Transfer(profile, null);
@@ -15,7 +15,7 @@ public sealed class EcnTests
     }
 
     [Fact]
-    public void Marks_that_do_not_arrive_are_given_up()
+    public void Ecn_is_disabled_when_the_path_clears_marks()
     {
         (var client, var peer, var marked, _) = Transfer(new NetworkProfile(), static d =>
         {
@@ -39,7 +39,7 @@ public sealed class EcnTests
 
     /// <summary>Simulates a receiver whose buffer is full or whose thread was not scheduled.</summary>
     [Fact]
-    public void A_burst_of_losses_is_no_reason_to_stop_marking()
+    public void A_burst_of_losses_does_not_disable_ecn()
     {
         var seen = 0;
         (var client, _, _, _) = Transfer(new NetworkProfile(), d => d.Ecn == Ecn.NotEct || ++seen is < 400 or >= 440);
@@ -49,7 +49,7 @@ public sealed class EcnTests
 
     /// <summary>Packets that are handled by two CPUs can be reordered.</summary>
     [Fact]
-    public void First_marked_packets_that_are_overtaken_are_no_reason_to_stop_marking()
+    public void Reordering_of_the_first_marked_packets_does_not_disable_ecn()
     {
         var late = new List<Datagram>();
         var isOver = false;

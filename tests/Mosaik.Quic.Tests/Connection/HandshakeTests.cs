@@ -36,7 +36,7 @@ public sealed class HandshakeTests
         var server = world.Add("10.0.0.2:2000");
         world.Filter = d =>
         {
-            log.Add((d.From.Port == 1000 ? "C" : "S") + " " + Types(d.Bytes) + " " + (d.Bytes.Length >= 1200 ? "full" : "small"));
+            log.Add((d.From.Port == 1000 ? "C" : "S") + " " + PacketTypes(d.Bytes) + " " + (d.Bytes.Length >= 1200 ? "full" : "small"));
             return true;
         };
         var start = world.Now;
@@ -159,7 +159,7 @@ public sealed class HandshakeTests
     }
 
     [Fact]
-    public void Client_probes_while_the_server_is_silenced_by_the_limit()
+    public void Client_probes_while_the_server_is_blocked_by_the_amplification_limit()
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
@@ -194,7 +194,7 @@ public sealed class HandshakeTests
         Datagram? held = null;
         world.Filter = d =>
         {
-            if (d.From.Port == 1000 && held is null && Types(d.Bytes).Contains("Handshake", StringComparison.Ordinal))
+            if (d.From.Port == 1000 && held is null && PacketTypes(d.Bytes).Contains("Handshake", StringComparison.Ordinal))
             {
                 held = d;
                 return false;
@@ -286,7 +286,7 @@ public sealed class HandshakeTests
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
         var server = world.Add("10.0.0.2:2000");
-        world.Filter = d => d.From.Port == 1000 && d.Bytes.Length >= 1200 && !Types(d.Bytes).Contains("Handshake", StringComparison.Ordinal);
+        world.Filter = d => d.From.Port == 1000 && d.Bytes.Length >= 1200 && !PacketTypes(d.Bytes).Contains("Handshake", StringComparison.Ordinal);
         var peer = client.Connect(server);
         world.RunFor(0.1);
         Assert.Equal(1, server.Core.UnfinishedHandshakes);
@@ -348,7 +348,7 @@ public sealed class HandshakeTests
         var server = world.Add("10.0.0.2:2000");
         world.Filter = d =>
         {
-            if (d.From.Port == 1000 && Types(d.Bytes).Contains("Handshake", StringComparison.Ordinal))
+            if (d.From.Port == 1000 && PacketTypes(d.Bytes).Contains("Handshake", StringComparison.Ordinal))
                 d.From = IPEndPoint.Parse("192.168.7.7:7777");
             return true;
         };
@@ -375,7 +375,7 @@ public sealed class HandshakeTests
         {
             if (d.From.Port == 2000)
                 return ++fromServer == 2;
-            var hasHandshake = Types(d.Bytes).Contains("Handshake", StringComparison.Ordinal);
+            var hasHandshake = PacketTypes(d.Bytes).Contains("Handshake", StringComparison.Ordinal);
             if (hasHandshake && PacketHeader.TryParse(d.Bytes, 0, out var header) && header.Type == PacketType.Initial)
                 d.Bytes = d.Bytes[header.End..(header.End + 300)];
             return ++fromClient == 1 || hasHandshake;
@@ -393,12 +393,12 @@ public sealed class HandshakeTests
     }
 
     [Fact]
-    public void Early_packets_are_few_and_small()
+    public void Buffered_early_packets_are_limited_in_count_and_size()
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
         var server = world.Add("10.0.0.2:2000");
-        world.Filter = d => d.From.Port != 1000 || Types(d.Bytes) == "Initial";
+        world.Filter = d => d.From.Port != 1000 || PacketTypes(d.Bytes) == "Initial";
         client.Connect(server);
         world.RunFor(0.007);
         var core = Assert.Single(server.Core.Connections);
@@ -421,7 +421,7 @@ public sealed class HandshakeTests
         Assert.True(peer.Connected && other.Connected);
     }
 
-    internal static string Types(ReadOnlySpan<byte> datagram)
+    internal static string PacketTypes(ReadOnlySpan<byte> datagram)
     {
         List<string> types = [];
         for (var at = 0; at < datagram.Length && PacketHeader.TryParse(datagram, at, out var header); at = header.End)

@@ -51,7 +51,7 @@ public sealed class HostileTests
         var packet = Forge.Packet(client, Convert.FromHexString(payload));
         world.Send(new Datagram(world.Nodes[0].Address, server.Address, packet));
         world.RunUntil(() => peer.Closed, 1, what);
-        AssertOurs(peer, code, what);
+        AssertClosedLocally(peer, code, what);
         // The client receives the close.
         world.RunUntil(() => client.Closed, 1, what);
     }
@@ -72,7 +72,7 @@ public sealed class HostileTests
         var packet = Forge.Packet(client, frames, EncryptionLevel.Initial, padTo: 1200, number: 1);
         server.Receive(new Datagram(clientNode.Address, server.Address, packet));
         world.RunUntil(() => server.Peers is [{ Closed: true }], 5);
-        AssertOurs(server.Peers[0], (ulong)QuicError.ProtocolViolation);
+        AssertClosedLocally(server.Peers[0], (ulong)QuicError.ProtocolViolation);
     }
 
     /// <summary>Invalid 1-RTT payloads from a server, with the error code expected from the client.</summary>
@@ -96,7 +96,7 @@ public sealed class HostileTests
         var packet = Forge.Packet(peer, Convert.FromHexString(payload));
         world.Send(new Datagram(server.Address, clientNode.Address, packet));
         world.RunUntil(() => client.Closed, 1, what);
-        AssertOurs(client, code, what);
+        AssertClosedLocally(client, code, what);
     }
 
     [Theory]
@@ -136,7 +136,7 @@ public sealed class HostileTests
         });
         var peer = client.Connect(server);
         world.RunUntil(() => peer.Closed, 5);
-        AssertOurs(peer, 0x08);
+        AssertClosedLocally(peer, 0x08);
     }
 
     [Fact]
@@ -169,7 +169,7 @@ public sealed class HostileTests
         // The smallest packet that can be decrypted has a four-byte packet number and no payload.
         Send(world, server, Forge.Packet(client, default));
         world.RunUntil(() => peer.Closed, 1);
-        AssertOurs(peer, 0x0a);
+        AssertClosedLocally(peer, 0x0a);
     }
 
     [Theory]
@@ -180,7 +180,7 @@ public sealed class HostileTests
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         Send(world, server, Forge.Packet(client, [0x01], reservedBits: bits));
         world.RunUntil(() => peer.Closed, 1);
-        AssertOurs(peer, 0x0a);
+        AssertClosedLocally(peer, 0x0a);
     }
 
     [Fact]
@@ -190,7 +190,7 @@ public sealed class HostileTests
         Send(world, server, Forge.Packet(client, Convert.FromHexString("0b000161")));           // one byte and FIN
         Send(world, server, Forge.Packet(client, Convert.FromHexString("04000102")));           // reset with final size 2
         world.RunUntil(() => peer.Closed, 1);
-        AssertOurs(peer, 0x06);
+        AssertClosedLocally(peer, 0x06);
     }
 
     [Fact]
@@ -200,7 +200,7 @@ public sealed class HostileTests
         Send(world, server, Forge.Packet(client, Convert.FromHexString("0b000161")));
         Send(world, server, Forge.Packet(client, Convert.FromHexString("0e00010161")));
         world.RunUntil(() => peer.Closed, 1);
-        AssertOurs(peer, 0x06);
+        AssertClosedLocally(peer, 0x06);
     }
 
     [Theory]
@@ -217,7 +217,7 @@ public sealed class HostileTests
         var client = world.Add("10.0.0.1:1000");
         var server = world.Add("10.0.0.2:2000");
         // The client's second flight is lost, so that both sides have handshake keys and are not finished.
-        world.Filter = d => d.From.Port != 1000 || HandshakeTests.Types(d.Bytes) == "Initial";
+        world.Filter = d => d.From.Port != 1000 || HandshakeTests.PacketTypes(d.Bytes) == "Initial";
         var peer = client.Connect(server);
         world.RunFor(0.1);
         Assert.NotNull(peer.Core.Level(EncryptionLevel.Handshake).Write);
@@ -236,7 +236,7 @@ public sealed class HostileTests
         }
         world.Send(new Datagram(client.Address, server.Address, packet));
         world.RunUntil(() => server.Peers.Any(p => p.Closed), 1);
-        AssertOurs(server.Peers.First(p => p.Closed), code);
+        AssertClosedLocally(server.Peers.First(p => p.Closed), code);
     }
 
     [Fact]
@@ -279,7 +279,7 @@ public sealed class HostileTests
     }
 
     [Fact]
-    public void Flood_of_new_connection_ids_is_ended()
+    public void Flood_of_new_connection_ids_closes_the_connection()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         // Each frame retires everything before it and the retirements are never acknowledged.
@@ -293,7 +293,7 @@ public sealed class HostileTests
             world.RunFor(0.01);
         }
         Assert.True(peer.Closed);
-        AssertOurs(peer, 0x09);
+        AssertClosedLocally(peer, 0x09);
     }
 
     [Fact]
@@ -308,18 +308,18 @@ public sealed class HostileTests
         });
         Send(world, server, Forge.Packet(client, frames));
         world.RunUntil(() => peer.Closed, 1);
-        AssertOurs(peer, 0x09);
+        AssertClosedLocally(peer, 0x09);
     }
 
     [Fact]
-    public void Retiring_the_id_of_the_very_packet()
+    public void Retiring_the_connection_id_of_the_carrying_packet_is_a_violation()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.1);
         var frames = Forge.Frames((ref FrameWriter w) => w.TryWriteRetireConnectionId(client.Core.RemoteIds.CurrentSequence));
         Send(world, server, Forge.Packet(client, frames));
         world.RunUntil(() => peer.Closed, 1);
-        AssertOurs(peer, 0x0a);
+        AssertClosedLocally(peer, 0x0a);
     }
 
     [Fact]
@@ -341,7 +341,7 @@ public sealed class HostileTests
     }
 
     [Fact]
-    public void Acknowledging_a_skipped_number_is_found_out()
+    public void Acknowledging_a_skipped_packet_number_is_detected()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         // Make the server send enough packets to skip at least one packet number in [0, 64).
@@ -356,11 +356,11 @@ public sealed class HostileTests
         var frames = Forge.Frames((ref FrameWriter w) => w.TryWriteAck([new PacketNumberRange(0, last)], 0));
         Send(world, server, Forge.Packet(client, frames));
         world.RunUntil(() => peer.Closed, 1);
-        AssertOurs(peer, 0x0a);
+        AssertClosedLocally(peer, 0x0a);
     }
 
     [Fact]
-    public void Nothing_is_owed_to_who_claims_to_know_of_it_already()
+    public void No_ack_stays_pending_for_a_packet_below_an_acknowledged_ack()
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.2);
@@ -381,7 +381,7 @@ public sealed class HostileTests
     }
 
     [Fact]
-    public void Who_acknowledges_nothing_is_left()
+    public void A_peer_that_never_acknowledges_is_disconnected()
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.2);
@@ -394,16 +394,16 @@ public sealed class HostileTests
             server.Turn();
             largest = Math.Max(largest, peer.Core.Level(EncryptionLevel.OneRtt).Space.Sent.Capacity);
         }
-        AssertOurs(peer, 0x0a);
+        AssertClosedLocally(peer, 0x0a);
         Assert.InRange(largest, 0, 65_536);
     }
 
     [Fact]
-    public void Stream_churn_is_ended_with_400()
+    public void Stream_churn_closes_the_connection_with_code_400()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected(
             server: s => s with { MaxUnidirectionalStreams = 1000 });
-        peer.ReadsAtOnce = false;
+        peer.AutoRead = false;
         world.RunFor(0.1);
         for (ulong n = 0; n < 400 && !peer.Closed; n += 20)
         {
@@ -453,7 +453,7 @@ public sealed class HostileTests
         Assert.Equal((QuicCloseKind.Transport, true, 0x08UL), (peer.CloseInfo!.Kind, peer.CloseInfo.IsRemote, peer.CloseInfo.Code));
     }
 
-    private static void AssertOurs(Peer peer, ulong code, string? what = null)
+    private static void AssertClosedLocally(Peer peer, ulong code, string? what = null)
     {
         var info = peer.CloseInfo!;
         Assert.True(info is { Kind: QuicCloseKind.Transport, IsRemote: false } && info.Code == code, $"{what}: {info}");

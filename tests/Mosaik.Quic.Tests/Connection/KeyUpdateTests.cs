@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Tests.Connection;
 
 public sealed class KeyUpdateTests
 {
-    private static readonly ConnectionKnobs Often = new() { KeyUpdateAfterPackets = 10 };
+    private static readonly ConnectionKnobs FrequentUpdates = new() { KeyUpdateAfterPackets = 10 };
 
     [Theory]
     [InlineData(true, false)]
@@ -16,8 +16,8 @@ public sealed class KeyUpdateTests
     public void Updates_are_followed_and_data_stays_intact(bool clientUpdates, bool serverUpdates)
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected(
-            client: s => clientUpdates ? s with { Knobs = Often } : s,
-            server: s => serverUpdates ? s with { Knobs = Often } : s);
+            client: s => clientUpdates ? s with { Knobs = FrequentUpdates } : s,
+            server: s => serverUpdates ? s with { Knobs = FrequentUpdates } : s);
         Scenarios.EchoAtEnd(server);
         for (var i = 0; i < 30; i++)
             Echo(world, client, 30_000);
@@ -33,7 +33,7 @@ public sealed class KeyUpdateTests
     public void Updates_survive_reordering_and_loss(ulong seed)
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected(seed,
-            client: s => s with { Knobs = Often }, server: s => s with { Knobs = Often });
+            client: s => s with { Knobs = FrequentUpdates }, server: s => s with { Knobs = FrequentUpdates });
         Scenarios.EchoAtEnd(server);
         world.Profile = new NetworkProfile { Jitter = TimeSpan.FromMilliseconds(15), Loss = 0.03, Duplication = 0.05 };
         for (var i = 0; i < 15; i++)
@@ -43,14 +43,14 @@ public sealed class KeyUpdateTests
     }
 
     [Fact]
-    public void Late_packet_of_the_old_phase_is_opened_for_three_probe_timeouts()
+    public void Late_packet_of_the_old_phase_is_decrypted_for_three_probe_timeouts()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.2);
         var next = client.Core.Level(EncryptionLevel.OneRtt).Space.NextPacketNumber;
         var late = Forge.Packet(client, [0x01], number: next + 100);
         var tooLate = Forge.Packet(client, [0x01], number: next + 101);
-        Flip(world, server, client, next + 200);
+        ForgeKeyUpdate(world, server, client, next + 200);
         Assert.Equal(1UL, peer.Core.OneRttKeys.ReadGeneration);
         Assert.Equal(1UL, peer.Core.OneRttKeys.WriteGeneration);
         var received = peer.Core.Statistics.PacketsReceived;
@@ -70,7 +70,7 @@ public sealed class KeyUpdateTests
         world.RunFor(0.2);
         var next = client.Core.Level(EncryptionLevel.OneRtt).Space.NextPacketNumber;
         var illegal = Forge.Packet(client, [0x01], number: next + 300);
-        Flip(world, server, client, next + 200);
+        ForgeKeyUpdate(world, server, client, next + 200);
         Deliver(world, server, illegal);
         world.RunUntil(() => peer.Closed, 1);
         Assert.Equal((ulong)QuicError.KeyUpdateError, peer.CloseInfo!.Code);
@@ -97,7 +97,7 @@ public sealed class KeyUpdateTests
     [Fact]
     public void Acknowledging_new_keys_under_old_ones_is_an_error()
     {
-        (var world, _, var server, var client, var peer) = Scenarios.Connected(server: s => s with { Knobs = Often });
+        (var world, _, var server, var client, var peer) = Scenarios.Connected(server: s => s with { Knobs = FrequentUpdates });
         world.RunFor(0.2);
         world.Filter = d => d.From.Port != 1000;        // the client's answers under new keys never arrive
         while (peer.Core.OneRttKeys.WriteGeneration == 0)
@@ -119,7 +119,7 @@ public sealed class KeyUpdateTests
     }
 
     [Fact]
-    public void Flipped_bits_in_a_flip_do_not_move_the_keys()
+    public void A_corrupted_packet_in_the_next_phase_does_not_update_the_keys()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.2);
@@ -180,7 +180,7 @@ public sealed class KeyUpdateTests
     /// <summary>
     /// Delivers a forged packet in the next key phase, so that the server sees a key update while the real client keeps its keys.
     /// </summary>
-    private static void Flip(World world, Node server, Peer client, ulong number)
+    private static void ForgeKeyUpdate(World world, Node server, Peer client, ulong number)
     {
         using var keys = client.Core.OneRttKeys.Write.NextGeneration();
         Deliver(world, server,

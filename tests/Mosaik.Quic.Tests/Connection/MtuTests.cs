@@ -8,9 +8,9 @@ public sealed class MtuTests
     [InlineData(1400, 1390)]
     [InlineData(1200, 1200)]
     [Slow]
-    public void Bulk_finds_the_size_of_the_path(int carried, int expected)
+    public void A_bulk_transfer_discovers_the_path_mtu(int mtu, int expected)
     {
-        (var world, _, _, var client, var peer) = Scenarios.Connected(profile: new NetworkProfile { Mtu = carried });
+        (var world, _, _, var client, var peer) = Scenarios.Connected(profile: new NetworkProfile { Mtu = mtu });
         Send(world, client, peer, 5_000_000);
         Assert.InRange(client.Core.DatagramSize, expected - 20, expected);
         // Lost MTU probes are not a congestion signal.
@@ -46,7 +46,7 @@ public sealed class MtuTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]      // small packets still pass, so acknowledgements continue
-    public void A_route_that_carries_less_does_not_stop_the_data(bool hasSmallTraffic)
+    public void A_transfer_continues_after_the_path_mtu_shrinks(bool hasSmallTraffic)
     {
         (var world, _, _, var client, var peer) = Scenarios.Connected();
         Send(world, client, peer, 1_000_000);

@@ -12,24 +12,24 @@ namespace Mosaik.Quic.Tests.Connection;
 public sealed class MultipathTests
 {
     [Fact]
-    public void Two_behind_routers_are_direct_within_five_round_trips_and_keep_the_relay_in_reserve()
+    public void Peers_behind_nat_go_direct_within_five_round_trips_and_keep_the_relay_as_backup()
     {
         var pair = new RelayedPair();
         pair.World.RunUntil(() => pair.IsDirect, (5 * RelayedPair.RoundTrip).TotalSeconds);
         pair.World.RunFor(1);
-        var before = pair.Relayed;
+        var before = pair.RelayedBytes;
         pair.Transfer(pair.Client, 300_000);
         pair.Transfer(pair.Server, 300_000);
-        Assert.Equal(before, pair.Relayed);
+        Assert.Equal(before, pair.RelayedBytes);
         pair.World.RunFor(120);
         Assert.Equal([0u, 1u], RelayedPair.OpenPaths(pair.Client));
         Assert.Equal([0u, 1u], RelayedPair.OpenPaths(pair.Server));
-        Assert.InRange(pair.Relayed - before, 1, 120 / 5 * 4 * 50);     // a PING each way and its answer
+        Assert.InRange(pair.RelayedBytes - before, 1, 120 / 5 * 4 * 50);     // a PING each way and its answer
         Assert.True(pair.IsDirect);
     }
 
     [Fact]
-    public void A_connection_that_begins_on_a_direct_path_offers_nothing()
+    public void A_connection_that_starts_direct_does_not_offer_multipath()
     {
         static ConnectionSettings WithRelays(ConnectionSettings settings) => settings with { IsRelayed = RelayedPair.IsRelayed };
         var (_, _, _, client, server) = Scenarios.Connected(client: WithRelays, server: WithRelays);
@@ -37,7 +37,7 @@ public sealed class MultipathTests
     }
 
     [Theory, InlineData(true), InlineData(false)]
-    public void With_a_peer_that_knows_one_path_only_the_client_moves_as_ever(bool isClientOld)
+    public void Without_multipath_on_one_side_the_client_uses_ordinary_migration(bool isClientOld)
     {
         static ConnectionSettings Old(ConnectionSettings settings) => settings with { IsRelayed = null };
         var pair = new RelayedPair(isClientOld ? Old : null, isClientOld ? null : Old);
@@ -46,7 +46,7 @@ public sealed class MultipathTests
         Assert.Empty(pair.SentDirectly);
         pair.World.Send(new Datagram(pair.ServerNode.Address, pair.ClientNode.Address, [0]));   // opens the server's NAT
         pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(pair.ServerNode.Address));
-        pair.Direct().Transfer(pair.Server, 10_000);
+        pair.RunUntilDirect().Transfer(pair.Server, 10_000);
         Assert.True(pair.Client.Core.PathSlots.IsEmpty && pair.Server.Core.PathSlots.IsEmpty);
     }
 
@@ -64,44 +64,44 @@ public sealed class MultipathTests
     }
 
     [Fact]
-    public void A_server_whose_router_shows_it_at_another_port_is_found_where_its_probe_comes_from()
+    public void A_server_whose_nat_changes_its_port_is_found_at_the_source_of_its_probe()
     {
-        var pair = new RelayedPair(knowAddresses: false) { ServerSeenAt = IPEndPoint.Parse("10.0.0.2:51234"), ClientHasRouter = false };
+        var pair = new RelayedPair(knowAddresses: false) { ServerSeenAt = IPEndPoint.Parse("10.0.0.2:51234"), IsClientBehindNat = false };
         pair.ClientNode.Core.SetOwnAddresses(pair.World.Now, [pair.ClientNode.Address]);
-        pair.Direct().Transfer(pair.Client, 10_000);
+        pair.RunUntilDirect().Transfer(pair.Client, 10_000);
         Assert.Equal(pair.ServerSeenAt, pair.Client.Core.Path.Remote);
     }
 
     [Fact]
-    public void Where_no_direct_way_exists_rounds_become_rare_and_one_finds_it_when_it_comes()
+    public void Probing_backs_off_without_a_direct_path_and_finds_one_that_appears()
     {
-        var pair = new RelayedPair { IsDirectWayCut = true };
+        var pair = new RelayedPair { IsDirectPathDown = true };
         pair.World.RunFor(300);
         pair.SentDirectly.Clear();
         pair.World.RunFor(600);
-        Assert.Equal(10 * 2 * PathProbes.MaxTries, pair.SentDirectly.Count);
+        Assert.Equal(10 * 2 * PathProbes.MaxAttempts, pair.SentDirectly.Count);
         Assert.All(pair.SentDirectly, static sent => Assert.Equal(PathSet.SmallestUsefulDatagram, sent.Length));
-        pair.IsDirectWayCut = false;
+        pair.IsDirectPathDown = false;
         pair.World.RunUntil(() => pair.IsDirect, PathSearch.MaxInterval.TotalSeconds + 1);
     }
 
     [Theory, InlineData(true), InlineData(false)]
-    public void When_the_direct_way_is_cut_the_data_goes_through_the_relay_and_comes_back(bool clientSends)
+    public void Data_uses_the_relay_until_a_failed_direct_path_recovers(bool clientSends)
     {
-        var pair = new RelayedPair().Direct();
-        pair.IsDirectWayCut = true;
+        var pair = new RelayedPair().RunUntilDirect();
+        pair.IsDirectPathDown = true;
         var begin = pair.World.Now;
         pair.Transfer(clientSends ? pair.Client : pair.Server, 5000);
         Assert.InRange(pair.World.Now - begin, RelayedPair.RoundTrip, 15 * RelayedPair.RoundTrip);
-        pair.IsDirectWayCut = false;
+        pair.IsDirectPathDown = false;
         pair.World.RunUntil(() => pair.IsDirect, seconds: 2);
         Assert.Equal([0u, 1u], RelayedPair.OpenPaths(pair.Client));
     }
 
     [Theory, InlineData(true, true), InlineData(true, false), InlineData(false, true), InlineData(false, false)]
-    public void A_host_that_changes_its_address_in_a_transfer_pauses_it_for_less_than_a_round_trip_and_a_half(bool clientMoves, bool clientSends)
+    public void An_address_change_pauses_a_transfer_for_at_most_one_and_a_half_round_trips(bool clientMoves, bool clientSends)
     {
-        var pair = new RelayedPair(profile: new NetworkProfile { Latency = RelayedPair.RoundTrip / 2, BytesPerSecond = 200_000 }).Direct();
+        var pair = new RelayedPair(profile: new NetworkProfile { Latency = RelayedPair.RoundTrip / 2, BytesPerSecond = 200_000 }).RunUntilDirect();
         var (from, to) = clientSends ? (pair.Client, pair.Server) : (pair.Server, pair.Client);
         var (id, data) = (from.Open(bidirectional: false), Scenarios.Bytes(1_000_000));
         var (read, readAt, longest) = (0L, pair.World.Now, TimeSpan.Zero);
@@ -131,9 +131,9 @@ public sealed class MultipathTests
     }
 
     [Fact]
-    public void A_server_gives_up_a_direct_path_that_works_only_towards_a_client_which_sticks_to_it()
+    public void A_server_abandons_a_one_way_direct_path_that_the_client_keeps_using()
     {
-        var pair = new RelayedPair().Direct();
+        var pair = new RelayedPair().RunUntilDirect();
         var routers = pair.World.Filter!;   // set by RelayedPair
         pair.World.Filter = datagram => !datagram.To.Equals(pair.ServerNode.Address) && routers(datagram);
         for (var second = 0; second < PathManager.SilenceTimeout.TotalSeconds + 2; second++)
@@ -146,9 +146,9 @@ public sealed class MultipathTests
     }
 
     [Fact]
-    public void A_relay_that_fails_is_given_up_and_the_direct_path_goes_on()
+    public void A_failed_relay_path_is_abandoned_and_the_direct_path_continues()
     {
-        var pair = new RelayedPair().Direct();
+        var pair = new RelayedPair().RunUntilDirect();
         pair.IsRelayDown = true;
         pair.World.RunFor(40);
         Assert.Equal([1u], RelayedPair.OpenPaths(pair.Client));
@@ -156,30 +156,30 @@ public sealed class MultipathTests
         pair.Transfer(pair.Server, 10_000);
 
         // An explicit migration returns to the relay.
-        (pair.IsRelayDown, pair.IsDirectWayCut) = (false, true);
+        (pair.IsRelayDown, pair.IsDirectPathDown) = (false, true);
         pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
-        pair.World.RunUntil(() => pair.Client.MovesEnded == 1, seconds: 1);
+        pair.World.RunUntil(() => pair.Client.MigrationsEnded == 1, seconds: 1);
         Assert.Equal(RelayedPair.ServerAtRelay, pair.Client.Core.Path.Remote);
         pair.Transfer(pair.Server, 10_000);
     }
 
     [Fact]
-    public void Path_ids_are_replaced_so_that_a_connection_can_change_its_path_for_ever()
+    public void Path_ids_are_replenished_so_that_migrations_are_unlimited()
     {
-        var pair = new RelayedPair().Direct();
+        var pair = new RelayedPair().RunUntilDirect();
         for (var i = 1; i <= 3 * PathTable.MaxPaths; i++)
         {
             pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(RelayedPair.ServerAtRelay));
-            pair.World.RunUntil(() => pair.Client.MovesEnded == i, seconds: 1);
+            pair.World.RunUntil(() => pair.Client.MigrationsEnded == i, seconds: 1);
             Assert.Equal(RelayedPair.ServerAtRelay, pair.Client.Core.Path.Remote);
-            pair.Direct().Transfer(i % 2 == 0 ? pair.Client : pair.Server, 5000);
+            pair.RunUntilDirect().Transfer(i % 2 == 0 ? pair.Client : pair.Server, 5000);
         }
         Assert.Equal([0u, (3 * PathTable.MaxPaths) + 1], RelayedPair.OpenPaths(pair.Server));
         Assert.Equal((int)PathTable.MaxPaths, pair.Server.Core.PathSlots.Length);
     }
 
     [Fact]
-    public void A_new_path_whose_client_does_not_answer_is_sent_three_times_what_came_on_it()
+    public void An_unvalidated_new_path_is_subject_to_the_amplification_limit()
     {
         var pair = new RelayedPair();
         var (routers, opened, answered) = (pair.World.Filter!, 0, 0);   // RelayedPair sets the filter
@@ -202,11 +202,11 @@ public sealed class MultipathTests
     }
 
     [Fact]
-    public void A_move_to_nobody_ends_and_changes_nothing()
+    public void Migration_to_an_unreachable_address_fails_and_changes_nothing()
     {
-        var pair = new RelayedPair().Direct();
+        var pair = new RelayedPair().RunUntilDirect();
         pair.Client.Core.TryMigrate(pair.World.Now, new PathAddress(IPEndPoint.Parse("10.99.0.1:9")));
-        pair.World.RunUntil(() => pair.Client.MovesEnded == 1, seconds: 9);
+        pair.World.RunUntil(() => pair.Client.MigrationsEnded == 1, seconds: 9);
         Assert.Equal(pair.ServerNode.Address, pair.Client.Core.Path.Remote);
         Assert.Equal([0u, 1u], RelayedPair.OpenPaths(pair.Client));
     }
@@ -226,10 +226,10 @@ public sealed class MultipathTests
     public void Keys_are_updated_across_paths()
     {
         static ConnectionSettings Often(ConnectionSettings settings) => settings with { Knobs = new ConnectionKnobs { KeyUpdateAfterPackets = 20 } };
-        var pair = new RelayedPair(Often, Often).Direct();
+        var pair = new RelayedPair(Often, Often).RunUntilDirect();
         for (var i = 0; i < 10; i++)
         {
-            pair.IsDirectWayCut = i % 2 == 0;
+            pair.IsDirectPathDown = i % 2 == 0;
             pair.Transfer(pair.Client, 100_000);
             pair.World.RunFor(2);
         }
@@ -238,9 +238,9 @@ public sealed class MultipathTests
     }
 
     [Fact]
-    public void After_the_end_no_id_of_any_path_leads_to_the_connection()
+    public void Connection_ids_of_all_paths_are_unregistered_after_close()
     {
-        var pair = new RelayedPair().Direct();
+        var pair = new RelayedPair().RunUntilDirect();
         var ids = pair.Server.Core.PathSlots.ToArray().Select(static slot => slot.Ids.Local[0]).ToArray();
         pair.Client.Close();
         pair.World.RunUntil(() => pair.Server.Drained);
@@ -255,22 +255,22 @@ public sealed class MultipathTests
     [Theory]
     [InlineData("0.0.0.0:53"), InlineData("127.0.0.1:53"), InlineData("[::1]:53"), InlineData("[::ffff:127.0.0.1]:53"), InlineData("224.0.0.251:5353")]
     [InlineData("255.255.255.255:67"), InlineData("[ff02::1]:9"), InlineData("[fe80::1]:9"), InlineData("[::]:9"), InlineData("10.0.0.7:0")]
-    public void What_cannot_be_the_address_of_a_peer_is_not_probed(string address)
+    public void Invalid_peer_addresses_are_not_probed(string address)
     {
         var pair = new RelayedPair(knowAddresses: false);
-        FromClient(pair, (ref writer) => writer.TryWriteAddress(ExtensionFrames.ReachOut, 100, IPEndPoint.Parse(address)));
+        SendFromClient(pair, (ref writer) => writer.TryWriteAddress(ExtensionFrames.ReachOut, 100, IPEndPoint.Parse(address)));
         pair.World.RunFor(10);
         Assert.Empty(pair.SentDirectly);
         Assert.False(pair.Server.Closed);
     }
 
     [Fact]
-    public void A_client_that_names_addresses_without_end_gets_few_probes()
+    public void Probes_are_rate_limited_when_a_client_floods_addresses()
     {
         var pair = new RelayedPair(knowAddresses: false);
         for (var round = 100ul; round < 200; round++)
         {
-            FromClient(pair, (ref writer) =>
+            SendFromClient(pair, (ref writer) =>
             {
                 for (var port = 1; port <= 80; port++)
                     writer.TryWriteAddress(ExtensionFrames.ReachOut, round, new IPEndPoint(IPAddress.Parse("10.0.0.7"), port));
@@ -282,10 +282,10 @@ public sealed class MultipathTests
     }
 
     [Fact]
-    public void A_peer_that_abandons_the_only_path_ends_nothing_by_that()
+    public void Abandoning_the_only_path_does_not_close_the_connection()
     {
         var pair = new RelayedPair(knowAddresses: false);
-        FromClient(pair, static (ref writer) => writer.TryWriteExtension(ExtensionFrames.PathAbandon, 0, 0));
+        SendFromClient(pair, static (ref writer) => writer.TryWriteExtension(ExtensionFrames.PathAbandon, 0, 0));
         pair.World.RunFor(1);
         Assert.Equal([0u], RelayedPair.OpenPaths(pair.Server));
         Assert.False(pair.Server.Closed);
@@ -299,7 +299,7 @@ public sealed class MultipathTests
     [InlineData("7e790800")]            // PATH_RETIRE_CONNECTION_ID likewise
     [InlineData("7e790309")]            // the same for a connection id that was never issued
     [InlineData("803d7f9001cb0071140fa2")]  // ADD_ADDRESS from a client
-    public void What_no_honest_client_says_about_paths_ends_the_connection(string frames)
+    public void Invalid_multipath_frames_close_the_connection(string frames)
     {
         var pair = new RelayedPair(knowAddresses: false);
         pair.World.Send(new Datagram(RelayedPair.ClientAtRelay, RelayedPair.ServerAtRelay, Forge.Packet(pair.Client, Convert.FromHexString(frames))));
@@ -310,7 +310,7 @@ public sealed class MultipathTests
     /// <summary>
     /// Sends forged frames with a packet number that the client records as sent, so that the server's acknowledgement is valid.
     /// </summary>
-    private static void FromClient(RelayedPair pair, FrameSource source)
+    private static void SendFromClient(RelayedPair pair, FrameSource source)
     {
         var frames = default(SentFrameList);
         var number = pair.Client.Core.Recovery.OnPacketSent(pair.World.Now, PacketSpaceId.Application, 100, true, false, ref frames);

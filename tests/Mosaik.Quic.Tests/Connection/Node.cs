@@ -130,7 +130,7 @@ internal sealed class Peer(World world, QuicConnectionCore core) : IConnectionLi
     public bool Drained { get; private set; }
 
     /// <summary>The number of migration attempts that have succeeded or failed.</summary>
-    public int MovesEnded { get; private set; }
+    public int MigrationsEnded { get; private set; }
 
     public List<StreamEvent> StreamEvents { get; } = [];
 
@@ -148,7 +148,7 @@ internal sealed class Peer(World world, QuicConnectionCore core) : IConnectionLi
     public QuicCloseInfo? CloseInfo => Core.CloseInfo;
 
     /// <summary>When false, data stays unread.</summary>
-    public bool ReadsAtOnce { get; set; } = true;
+    public bool AutoRead { get; set; } = true;
 
     public void OnEvent(in ConnectionEvent e)
     {
@@ -171,14 +171,14 @@ internal sealed class Peer(World world, QuicConnectionCore core) : IConnectionLi
                 Drained = true;
                 break;
             case ConnectionEventKind.MigrationEnded:
-                MovesEnded++;
+                MigrationsEnded++;
                 break;
             case ConnectionEventKind.Unanswered or ConnectionEventKind.Datagram or ConnectionEventKind.PathChanged
                 or ConnectionEventKind.AddressObserved:
                 break;
             default:
                 StreamEvents.Add(e.Stream);
-                if (e.Stream.Kind == StreamEventKind.Readable && ReadsAtOnce)
+                if (e.Stream.Kind == StreamEventKind.Readable && AutoRead)
                     ReadAll(e.Stream.Id);
                 break;
         }

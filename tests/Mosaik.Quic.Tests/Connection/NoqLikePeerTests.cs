@@ -28,7 +28,7 @@ public sealed class NoqLikePeerTests
         world.Copy = d => d.From.Equals(noq.Address) && ours.Peers.All(p => !p.Connected)
             ? new Datagram(others[copies++ % 3], d.To, [.. d.Bytes])
             : null;
-        Talk(world, noq, ours);
+        RunEcho(world, noq, ours);
         Assert.True(copies > 0);
         Assert.Single(ours.Peers);
         Assert.Equal(1UL, ours.Core.Statistics.ConnectionsAccepted);
@@ -43,11 +43,11 @@ public sealed class NoqLikePeerTests
         var world = new World((ulong)seed);
         var noq = world.Add("10.0.0.2:2000", configureConnections: s => Noq(s, (ulong)seed));
         var ours = world.Add("10.0.0.1:1000");
-        Talk(world, ours, noq);
+        RunEcho(world, ours, noq);
     }
 
     [Fact]
-    public void Packet_number_zero_is_left_out_by_some_peers_and_nobody_minds()
+    public void A_peer_may_skip_packet_number_zero()
     {
         var leftOut = 0;
         for (ulong seed = 1; seed < 300 && leftOut < 2; seed++)
@@ -66,7 +66,7 @@ public sealed class NoqLikePeerTests
         Assert.True(leftOut > 0);
     }
 
-    private static void Talk(World world, Node clientNode, Node serverNode)
+    private static void RunEcho(World world, Node clientNode, Node serverNode)
     {
         world.Profile = new NetworkProfile { Jitter = TimeSpan.FromMilliseconds(3), Loss = 0.01, Duplication = 0.05 };
         Scenarios.EchoAtEnd(serverNode);

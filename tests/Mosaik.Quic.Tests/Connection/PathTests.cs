@@ -27,7 +27,7 @@ public sealed class PathTests
     }
 
     [Fact]
-    public void New_address_is_challenged_before_more_than_three_times_is_sent()
+    public void New_address_is_challenged_within_the_amplification_limit()
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.5);
@@ -84,7 +84,7 @@ public sealed class PathTests
     }
 
     [Fact]
-    public void Probing_packets_and_old_packets_move_nothing()
+    public void Probing_packets_and_old_packets_do_not_cause_migration()
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.5);
@@ -130,7 +130,7 @@ public sealed class PathTests
     }
 
     [Fact]
-    public void A_datagram_that_moves_and_asks_is_credited_once()
+    public void A_datagram_that_migrates_and_challenges_earns_amplification_credit_once()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.5);
@@ -154,7 +154,7 @@ public sealed class PathTests
 
     /// <summary>The packet that would have validated the client's first address came from another address.</summary>
     [Fact]
-    public void An_address_that_was_left_before_it_was_proved_is_not_challenged()
+    public void A_previous_address_that_was_never_validated_is_not_challenged()
     {
         var first = new PathState(new PathAddress(IPEndPoint.Parse("10.0.0.1:1")), validated: false, RandomSource.Cryptographic, new(), new Cubic());
         var migration = new PathMigration(first, RandomSource.Cryptographic, static size => new Cubic(size));
@@ -202,7 +202,7 @@ public sealed class PathTests
     }
 
     [Fact]
-    public void A_change_of_network_is_told_at_once_with_another_id()
+    public void A_network_change_immediately_sends_a_packet_with_a_new_connection_id()
     {
         (var world, var clientNode, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(1);
@@ -290,7 +290,7 @@ public sealed class PathTests
     }
 
     [Fact]
-    public void Strays_from_unknown_addresses_are_tried_a_hundred_times_per_second()
+    public void Decryption_attempts_for_unknown_addresses_are_limited_to_100_per_second()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         world.RunFor(0.5);

@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Tests.Connection;
 public sealed class QlogTraceTests
 {
     [Fact]
-    public void A_connection_leaves_valid_lines_for_its_whole_life()
+    public void A_connection_writes_valid_qlog_lines_from_start_to_close()
     {
         List<string> lines = [];
         (var world, _, _, var client, var peer) = Scenarios.Connected(

@@ -166,7 +166,7 @@ public sealed class RandomInteractionTests
             {
                 // Counted when sent, an upper bound of what arrives (duplicates count again on arrival).
                 _received += 2 * datagram.Bytes.Length;
-                _validated |= HandshakeTests.Types(datagram.Bytes).Contains("Handshake", StringComparison.Ordinal);
+                _validated |= HandshakeTests.PacketTypes(datagram.Bytes).Contains("Handshake", StringComparison.Ordinal);
                 return true;
             }
             _sent += datagram.Bytes.Length;

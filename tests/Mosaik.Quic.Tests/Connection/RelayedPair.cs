@@ -11,14 +11,14 @@ internal sealed class RelayedPair
 {
     private const int RelayPort = 3340;
 
-    private readonly HashSet<(IPEndPoint Inside, IPEndPoint Outside)> _openWays = [];
+    private readonly HashSet<(IPEndPoint Inside, IPEndPoint Outside)> _natMappings = [];
 
     public RelayedPair(
         Func<ConnectionSettings, ConnectionSettings>? client = null, Func<ConnectionSettings, ConnectionSettings>? server = null,
         NetworkProfile? profile = null, bool knowAddresses = true)
     {
         World.Profile = profile ?? new NetworkProfile { Latency = RoundTrip / 2 };
-        World.Filter = Pass;
+        World.Filter = Route;
         ClientNode = Add("10.0.0.1:1000", ClientAtRelay, client, knowAddresses);
         ServerNode = Add("10.0.0.2:2000", ServerAtRelay, server, knowAddresses);
         Client = ClientNode.Connect(ServerNode, address: ServerAtRelay);
@@ -42,17 +42,17 @@ internal sealed class RelayedPair
 
     public Peer Server { get; }
 
-    public bool IsDirectWayCut { get; set; }
+    public bool IsDirectPathDown { get; set; }
 
     public bool IsRelayDown { get; set; }
 
     /// <summary>The server's address as the client sees it, if the NAT uses a different port than the server advertises.</summary>
     public IPEndPoint? ServerSeenAt { get; set; }
 
-    public bool ClientHasRouter { get; set; } = true;
+    public bool IsClientBehindNat { get; set; } = true;
 
     /// <summary>Bytes that were sent through the relay.</summary>
-    public long Relayed { get; private set; }
+    public long RelayedBytes { get; private set; }
 
     /// <summary>Datagrams that bypassed the relay, whether or not they arrived.</summary>
     public List<(IPEndPoint To, int Length)> SentDirectly { get; } = [];
@@ -63,7 +63,7 @@ internal sealed class RelayedPair
 
     public static uint[] OpenPaths(Peer peer) => [.. peer.Core.PathSlots.ToArray().Where(static s => s.Path is not null).Select(static s => s.Id)];
 
-    public RelayedPair Direct()
+    public RelayedPair RunUntilDirect()
     {
         World.RunUntil(() => IsDirect, what: "direct");
         World.RunFor(1);
@@ -92,21 +92,21 @@ internal sealed class RelayedPair
         return node;
     }
 
-    private bool Pass(Datagram datagram)
+    private bool Route(Datagram datagram)
     {
         if (IsRelayed(datagram.To))
         {
             datagram.From = datagram.To.Equals(ServerAtRelay) ? ClientAtRelay : ServerAtRelay;
-            Relayed += datagram.Bytes.Length;
+            RelayedBytes += datagram.Bytes.Length;
             return !IsRelayDown;
         }
         SentDirectly.Add((datagram.To, datagram.Bytes.Length));
         if (ServerSeenAt is not null && datagram.From.Equals(ServerNode.Address))
             datagram.From = ServerSeenAt;
-        _openWays.Add((datagram.From, datagram.To));
-        var isLetIn = _openWays.Contains((datagram.To, datagram.From)) || (!ClientHasRouter && datagram.To.Equals(ClientNode.Address));
+        _natMappings.Add((datagram.From, datagram.To));
+        var isAdmitted = _natMappings.Contains((datagram.To, datagram.From)) || (!IsClientBehindNat && datagram.To.Equals(ClientNode.Address));
         if (datagram.To.Equals(ServerSeenAt))
             datagram.To = ServerNode.Address;
-        return isLetIn && !IsDirectWayCut;
+        return isAdmitted && !IsDirectPathDown;
     }
 }

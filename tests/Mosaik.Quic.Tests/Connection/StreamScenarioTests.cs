@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Tests.Connection;
 public sealed class StreamScenarioTests
 {
     [Fact]
-    public void Finished_streams_are_forgotten_and_replaced()
+    public void Finished_streams_are_released_and_their_credit_is_returned()
     {
         (var world, _, var server, var client, var peer) = Scenarios.Connected();
         Scenarios.EchoAtEnd(server);
@@ -88,12 +88,12 @@ public sealed class StreamScenarioTests
     public void Stream_window_stops_a_sender_until_the_reader_reads()
     {
         (var world, _, _, var client, var peer) = Scenarios.Connected(server: s => s with { StreamReceiveWindow = 10_000 });
-        peer.ReadsAtOnce = false;
+        peer.AutoRead = false;
         var id = client.Open();
         client.Write(id, Scenarios.Bytes(30_000), finish: true);
         world.RunFor(1);
         Assert.Equal(10_000UL, peer.Core.BufferedReceiveBytes);
-        peer.ReadsAtOnce = true;
+        peer.AutoRead = true;
         peer.ReadAll(id);
         world.RunUntil(() => peer.Ended.Contains(id), 2);
         Assert.Equal(Scenarios.Bytes(30_000), peer.Received[id]);
@@ -104,20 +104,20 @@ public sealed class StreamScenarioTests
     {
         (var world, _, _, var client, var peer) = Scenarios.Connected(
             server: s => s with { ConnectionReceiveWindow = 15_000, StreamReceiveWindow = 10_000 });
-        peer.ReadsAtOnce = false;
+        peer.AutoRead = false;
         StreamId[] ids = [client.Open(), client.Open(), client.Open()];
         foreach (var id in ids)
             client.Write(id, Scenarios.Bytes(9000), finish: true);
         world.RunFor(1);
         Assert.Equal(15_000UL, peer.Core.BufferedReceiveBytes);
-        peer.ReadsAtOnce = true;
+        peer.AutoRead = true;
         foreach (var id in ids)
             peer.ReadAll(id);
         world.RunUntil(() => ids.All(id => peer.Ended.Contains(id)), 2);
     }
 
     [Fact]
-    public void Blocked_writer_is_told_when_it_may_go_on()
+    public void Blocked_writer_is_notified_when_it_can_continue()
     {
         (var world, _, _, var client, var peer) = Scenarios.Connected();
         var id = client.Open();
@@ -138,7 +138,7 @@ public sealed class StreamScenarioTests
     }
 
     [Fact]
-    public void All_acknowledged_is_told_without_fin()
+    public void All_acknowledged_is_reported_without_fin()
     {
         (var world, _, _, var client, _) = Scenarios.Connected();
         var id = client.Open();
@@ -280,13 +280,13 @@ public sealed class StreamScenarioTests
         world.RunUntil(() => client.Confirmed);
         world.RunFor(0.1);
         var peer = server.Peers[0];
-        peer.ReadsAtOnce = false;
+        peer.AutoRead = false;
         var id = client.Open();
         client.Write(id, Scenarios.Bytes(60_000), finish: true);
         world.RunFor(1);
         Assert.Equal(20_000UL, peer.Core.BufferedReceiveBytes);
         Assert.Equal(20_000, server.Core.BufferedReceiveBytes);
-        peer.ReadsAtOnce = true;
+        peer.AutoRead = true;
         peer.ReadAll(id);
         world.RunUntil(() => peer.Ended.Contains(id), 5);
         Assert.Equal(Scenarios.Bytes(60_000), peer.Received[id]);

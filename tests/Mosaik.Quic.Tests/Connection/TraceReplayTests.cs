@@ -91,10 +91,10 @@ public sealed class TraceReplayTests
         var flip = Array.FindIndex(packets, p => p.KeyPhase == 1);
         Assert.True(flip > 0 && flip < packets.Length);
         Assert.Equal(47UL, packets[flip].Pn);
-        AssertOpens(trace, packets);
+        AssertDecrypts(trace, packets);
         // The first packet of the new key phase overtakes its predecessor, which needs the old keys.
         (packets[flip - 1], packets[flip]) = (packets[flip], packets[flip - 1]);
-        AssertOpens(trace, packets);
+        AssertDecrypts(trace, packets);
     }
 
     [Fact]
@@ -113,7 +113,7 @@ public sealed class TraceReplayTests
 
     [Theory]
     [MemberData(nameof(All))]
-    public void Streams_and_close_are_what_the_trace_says(string name)
+    public void Streams_and_close_match_the_trace(string name)
     {
         var trace = TraceFile.Get(name);
         foreach (var stream in trace.Streams)
@@ -126,7 +126,7 @@ public sealed class TraceReplayTests
         Assert.Equal(((ulong)trace.Close.Code, trace.Close.Reason), (code, reason));
     }
 
-    private static void AssertOpens(TraceFile trace, TracePacket[] packets)
+    private static void AssertDecrypts(TraceFile trace, TracePacket[] packets)
     {
         using var keys = new OneRttKeys(0);
         keys.InstallRead(PacketKeys.FromSecret(trace.Suite, trace.KeyLogSecret("SERVER_TRAFFIC_SECRET_0")));

@@ -50,7 +50,7 @@ internal sealed class World
     private const int MaxSteps = 2_000_000;
 
     private readonly PriorityQueue<Datagram, (long Ticks, long Sequence)> _network = new();
-    private readonly Dictionary<(IPEndPoint, IPEndPoint), long> _lineFreeAt = [];
+    private readonly Dictionary<(IPEndPoint, IPEndPoint), long> _linkFreeAt = [];
     private long _sequence;
 
     public World(ulong seed = 1) => Random = new SeededRandom(seed);
@@ -101,13 +101,13 @@ internal sealed class World
         var departure = Now.Ticks;
         if (Profile.BytesPerSecond > 0)
         {
-            (IPEndPoint, IPEndPoint) line = (datagram.From, datagram.To);
-            var free = Math.Max(_lineFreeAt.GetValueOrDefault(line), Now.Ticks);
+            (IPEndPoint, IPEndPoint) link = (datagram.From, datagram.To);
+            var free = Math.Max(_linkFreeAt.GetValueOrDefault(link), Now.Ticks);
             var queued = (free - Now.Ticks) / (double)TimeSpan.TicksPerSecond * Profile.BytesPerSecond;
             if (queued > Profile.QueueBytes)
                 return;
             departure = free + (long)(datagram.Bytes.Length / Profile.BytesPerSecond * TimeSpan.TicksPerSecond);
-            _lineFreeAt[line] = departure;
+            _linkFreeAt[link] = departure;
         }
         var jitter = Profile.Jitter == TimeSpan.Zero ? 0 : (long)(Random.NextDouble() * Profile.Jitter.Ticks);
         _network.Enqueue(datagram, (departure + Profile.Latency.Ticks + jitter, _sequence++));

@@ -23,11 +23,11 @@ public sealed class ClosedPortTests
 
         socket.SetDestination((IPEndPoint)closed.Client.LocalEndPoint!, null, default);
         socket.Send([1, 2, 3]);
-        Assert.True(socket.Socket.Poll(BusyMachine.Patience, SelectMode.SelectError));
+        Assert.True(socket.Socket.Poll(BusyMachine.Timeout, SelectMode.SelectError));
         socket.SetDestination((IPEndPoint)open.Client.LocalEndPoint!, null, default);
 
         Assert.Equal(SocketError.Success, socket.Send([4]));
-        Assert.True(open.Client.Poll(BusyMachine.Patience, SelectMode.SelectRead));
+        Assert.True(open.Client.Poll(BusyMachine.Timeout, SelectMode.SelectRead));
         Assert.Equal([1, 2, 3], Assert.Single(reports));
     }
 
@@ -43,17 +43,17 @@ public sealed class ClosedPortTests
         var (reports, handled) = (0, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
         connection.Connection.PortClosed = () => reports++;
 
-        connection.Driver.Turns.Run(
+        connection.Driver.EventLoop.Run(
             driver =>
             {
                 byte[] quoted = [0x40, .. connection.Core.RemoteIds.Current.ToArray().AsSpan(0, length)];
                 quoted[^1] ^= flip;
                 driver.Connections.OnPortClosed(quoted);
-                driver.Turns.Run(static done => done.SetResult(), handled);
+                driver.EventLoop.Run(static done => done.SetResult(), handled);
             },
             connection.Driver);
 
-        await handled.Task.WaitAsync(BusyMachine.Patience);
+        await handled.Task.WaitAsync(BusyMachine.Timeout);
         Assert.Equal(expected, reports);
     }
 }

@@ -5,7 +5,7 @@ namespace Mosaik.Quic.Tests.Driver;
 /// <summary>Tests datagrams and qlog traces through the public API.</summary>
 public sealed class DatagramHandleTests
 {
-    private static QuicOptions Want(QuicOptions options) => options with { DatagramQueueLength = 4 };
+    private static QuicOptions EnableDatagrams(QuicOptions options) => options with { DatagramQueueLength = 4 };
 
     [Fact]
     public void Datagrams_are_received_in_the_order_of_the_readers()
@@ -13,7 +13,7 @@ public sealed class DatagramHandleTests
         using var world = new DriverWorld();
         world.Run(async () =>
         {
-            var (client, server) = await world.ConnectPair(Want, Want);
+            var (client, server) = await world.ConnectPair(EnableDatagrams, EnableDatagrams);
             var (first, second) = (server.ReceiveDatagramAsync(), server.ReceiveDatagramAsync());
             Assert.InRange(client.MaxDatagramLength, 1150, 1200);
             Assert.True(client.TrySendDatagram([1]));
@@ -32,7 +32,7 @@ public sealed class DatagramHandleTests
     }
 
     [Fact]
-    public void Nobody_waits_for_datagrams_that_are_not_wanted()
+    public void Receiving_throws_when_datagrams_are_disabled()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -45,7 +45,7 @@ public sealed class DatagramHandleTests
     }
 
     [Fact]
-    public void Each_connection_has_a_trace_that_tools_read()
+    public void Each_connection_writes_a_valid_qlog_file()
     {
         var directory = Directory.CreateTempSubdirectory("mosaik-qlog");
         try

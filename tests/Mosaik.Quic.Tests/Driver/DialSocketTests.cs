@@ -14,7 +14,7 @@ public sealed class DialSocketTests
         world.Network.Tap = (from, to, _) => pairs.Add((from, to));
         world.Run(async () =>
         {
-            var (one, other) = (Watched(world), Watched(world));
+            var (one, other) = (AddWithKeyLog(world), AddWithKeyLog(world));
             var accepting = (one.AcceptAsync(), other.AcceptAsync());
             var dialling = (DriverWorld.Connect(one, other), DriverWorld.Connect(other, one));
             var (there, back) = (await dialling.Item1, await dialling.Item2);
@@ -31,14 +31,14 @@ public sealed class DialSocketTests
     }
 
     [Fact]
-    public void The_socket_outlives_the_goodbye_and_ends_with_its_connection()
+    public void The_socket_stays_open_until_its_connection_has_drained()
     {
         using var world = new DriverWorld();
-        var sockets = new List<WatchedSocket>();
+        var sockets = new List<TrackingSocket>();
         world.Run(async () =>
         {
             var listener = world.Add();
-            var dialler = Watched(world, sockets);
+            var dialler = AddWithKeyLog(world, sockets);
             var accepting = listener.AcceptAsync();
             var connection = await DriverWorld.Connect(dialler, listener);
             Assert.Equal(2, sockets.Count);
@@ -60,11 +60,11 @@ public sealed class DialSocketTests
     public void A_failed_or_abandoned_dial_leaves_no_socket()
     {
         using var world = new DriverWorld();
-        var sockets = new List<WatchedSocket>();
+        var sockets = new List<TrackingSocket>();
         world.Run(async () =>
         {
             var listener = world.Add(static o => o with { AcceptedAlpn = [] });
-            var dialler = Watched(world, sockets, static o => o with { HandshakeTimeout = TimeSpan.FromSeconds(1) });
+            var dialler = AddWithKeyLog(world, sockets, static o => o with { HandshakeTimeout = TimeSpan.FromSeconds(1) });
             await Assert.ThrowsAsync<QuicException>(async () => await DriverWorld.Connect(dialler, listener));
             using var stop = new CancellationTokenSource();
             var abandoned = DriverWorld.Connect(dialler, listener, stop.Token).AsTask();
@@ -76,13 +76,13 @@ public sealed class DialSocketTests
     }
 
     [Fact]
-    public void Nobody_is_accepted_on_a_socket_that_will_end_with_its_connection()
+    public void A_dedicated_socket_accepts_no_incoming_connections()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
         {
             var listener = world.Add(static o => o with { HandshakeTimeout = TimeSpan.FromSeconds(1) });
-            var dialler = Watched(world);
+            var dialler = AddWithKeyLog(world);
             var accepting = listener.AcceptAsync();
             var connection = await DriverWorld.Connect(dialler, listener);
             var server = await accepting;
@@ -121,14 +121,14 @@ public sealed class DialSocketTests
     }
 
     [Fact]
-    public void A_socket_that_dies_takes_only_its_connection_along()
+    public void A_failed_socket_closes_only_its_own_connection()
     {
         using var world = new DriverWorld();
-        var sockets = new List<WatchedSocket>();
+        var sockets = new List<TrackingSocket>();
         world.Run(async () =>
         {
             var listener = world.Add();
-            var dialler = Watched(world, sockets);
+            var dialler = AddWithKeyLog(world, sockets);
             var victim = await DriverWorld.Connect(dialler, listener);
             var other = await DriverWorld.Connect(dialler, listener);
             sockets[1].Receiver!.OnFailed(new IOException("no more"));
@@ -143,11 +143,11 @@ public sealed class DialSocketTests
     public void Dials_beyond_the_limit_share_the_socket_of_the_endpoint()
     {
         using var world = new DriverWorld();
-        var sockets = new List<WatchedSocket>();
+        var sockets = new List<TrackingSocket>();
         world.Run(async () =>
         {
             var listener = world.Add();
-            var dialler = Watched(world, sockets);
+            var dialler = AddWithKeyLog(world, sockets);
             var last = dialler.LocalEndPoints[0];
             for (var i = 0; i < 258; i++)
             {
@@ -161,18 +161,18 @@ public sealed class DialSocketTests
         });
     }
 
-    private static QuicEndpoint Watched(
-        DriverWorld world, List<WatchedSocket>? sockets = null, Func<QuicOptions, QuicOptions>? change = null) =>
+    private static QuicEndpoint AddWithKeyLog(
+        DriverWorld world, List<TrackingSocket>? sockets = null, Func<QuicOptions, QuicOptions>? change = null) =>
         world.Add(
             o => (change?.Invoke(o) ?? o) with { KeyLog = static _ => { } },
             socket =>
             {
-                var watched = new WatchedSocket(socket);
+                var watched = new TrackingSocket(socket);
                 sockets?.Add(watched);
                 return watched;
             });
 
-    private sealed class WatchedSocket(IDatagramSocket inner) : IDatagramSocket
+    private sealed class TrackingSocket(IDatagramSocket inner) : IDatagramSocket
     {
         public IPEndPoint LocalEndPoint => inner.LocalEndPoint;
 

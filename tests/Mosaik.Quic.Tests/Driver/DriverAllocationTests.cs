@@ -25,7 +25,7 @@ public sealed class DriverAllocationTests
         // JIT.
         Assert.True(perRoundTrip < 200, $"{perRoundTrip} bytes per round trip");
         stream.CompleteWrites();
-        await serving.WaitAsync(BusyMachine.Patience);
+        await serving.WaitAsync(BusyMachine.Timeout);
     }
 
     private static async Task RoundTripsAsync(QuicStream stream, byte[] buffer, int count)

@@ -47,7 +47,7 @@ public sealed class EndpointHandleTests
     }
 
     [Fact]
-    public void An_aborted_endpoint_says_nothing()
+    public void An_aborted_endpoint_sends_nothing()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -85,7 +85,7 @@ public sealed class EndpointHandleTests
     }
 
     [Fact]
-    public void Nobody_answers()
+    public void Connecting_to_an_unresponsive_address_times_out()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -99,7 +99,7 @@ public sealed class EndpointHandleTests
     }
 
     [Fact]
-    public void The_wrong_peer_answers()
+    public void Connecting_fails_when_the_peer_has_the_wrong_key()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -116,7 +116,7 @@ public sealed class EndpointHandleTests
     }
 
     [Fact]
-    public void A_protocol_accepted_later_is_accepted()
+    public void An_alpn_protocol_added_later_is_accepted()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -164,7 +164,7 @@ public sealed class EndpointHandleTests
     }
 
     [Fact]
-    public void Accepted_connections_leave_the_queue_to_others()
+    public void Accepting_a_connection_frees_its_queue_slot()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -188,7 +188,7 @@ public sealed class EndpointHandleTests
     }
 
     [Fact]
-    public void A_close_does_not_wait_until_others_have_nothing_to_send()
+    public void A_close_does_not_wait_for_other_connections_to_finish_sending()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -206,7 +206,7 @@ public sealed class EndpointHandleTests
             await world.Delay(TimeSpan.FromSeconds(1));
 
             // Hold the turn, so that the close and all writes are processed together.
-            var driver = connection.Driver.Driver.Turns;
+            var driver = connection.Driver.Driver.EventLoop;
             Assert.True(driver.TryEnter());
             var closing = connection.CloseAsync(0);
             var writing = streams.ConvertAll(static stream => stream.WriteAsync(Hello).AsTask());
@@ -226,7 +226,7 @@ public sealed class EndpointHandleTests
     }
 
     [Fact]
-    public void An_idle_pair_only_keeps_alive()
+    public void An_idle_pair_sends_only_keep_alives()
     {
         using var world = new DriverWorld();
         QuicConnection? client = null, server = null;
@@ -269,19 +269,19 @@ public sealed class EndpointHandleTests
     }
 
     [Fact]
-    public void A_bug_that_a_peer_finds_costs_only_its_connection()
+    public void An_exception_in_packet_processing_closes_only_that_connection()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
         {
-            var traces = new List<Saboteur>();
+            var traces = new List<ThrowingTrace>();
             var listener = world.Add(o => o with
             {
                 AdjustConnections = settings => settings with
                 {
                     Trace = _ =>
                     {
-                        traces.Add(new Saboteur());
+                        traces.Add(new ThrowingTrace());
                         return traces[^1];
                     },
                 },
@@ -302,7 +302,7 @@ public sealed class EndpointHandleTests
         });
     }
 
-    private sealed class Saboteur : ConnectionTrace
+    private sealed class ThrowingTrace : ConnectionTrace
     {
         public bool IsArmed { get; set; }
 

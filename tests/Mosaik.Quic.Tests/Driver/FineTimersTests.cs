@@ -12,7 +12,7 @@ public sealed class FineTimersTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void From_the_first_connection_to_the_last() => _world.Run(async () =>
+    public void High_resolution_is_requested_while_any_connection_exists() => _world.Run(async () =>
     {
         var (server, client) = (_world.Add(WithCoarseClock), _world.Add());
         Assert.Empty(_requests);
@@ -32,7 +32,7 @@ public sealed class FineTimersTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void An_endpoint_that_ends_with_connections_takes_its_request_back(bool isAborted) => _world.Run(async () =>
+    public void Closing_an_endpoint_with_connections_releases_its_request(bool isAborted) => _world.Run(async () =>
     {
         var client = _world.Add(WithCoarseClock);
         await DriverWorld.Connect(client, _world.Add());
@@ -44,10 +44,10 @@ public sealed class FineTimersTests : IDisposable
     });
 
     [Fact]
-    public void Only_the_clock_of_windows_is_asked()
+    public void Only_the_windows_system_clock_needs_the_request()
     {
-        Assert.Null(new TimerResolutionRequest(_world.Time).Coarse);
-        Assert.Equal(OperatingSystem.IsWindows(), new TimerResolutionRequest(TimeProvider.System).Coarse is not null);
+        Assert.Null(new TimerResolutionRequest(_world.Time).CoarseClock);
+        Assert.Equal(OperatingSystem.IsWindows(), new TimerResolutionRequest(TimeProvider.System).CoarseClock is not null);
     }
 
     private QuicOptions WithCoarseClock(QuicOptions options) => options with { TimeProvider = new CoarseClock(_world.Time, _requests) };

@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Tests.Driver;
 public sealed class ForeignDatagramTests
 {
     [Fact]
-    public async Task They_pass_beside_connections()
+    public async Task Foreign_datagrams_are_delivered_alongside_connections()
     {
         var received = new TaskCompletionSource<(IPEndPoint From, byte[] Bytes)>(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var one = Bind(1, (from, bytes) => received.TrySetResult((from, bytes.ToArray())));
@@ -27,7 +27,7 @@ public sealed class ForeignDatagramTests
     }
 
     [Fact]
-    public async Task What_could_be_a_packet_is_refused()
+    public async Task Empty_oversized_and_quic_like_datagrams_are_rejected()
     {
         await using var endpoint = Bind(1, null);
         var at = endpoint.LocalEndPoints[0];

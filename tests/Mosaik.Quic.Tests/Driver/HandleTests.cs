@@ -39,7 +39,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public void A_small_write_after_a_lull_leaves_at_once_and_those_that_follow_share_a_packet()
+    public void A_small_write_after_idle_is_sent_immediately_and_later_writes_share_a_packet()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -61,7 +61,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public void Answers_to_what_has_come_together_leave_together()
+    public void Responses_to_requests_from_one_packet_share_a_packet()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -211,7 +211,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public void A_cancelled_read_takes_nothing()
+    public void A_cancelled_read_consumes_no_data()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -235,7 +235,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public void Cancelled_waits_leave_their_lines()
+    public void Cancelled_operations_are_removed_from_their_queues()
     {
         using var world = new DriverWorld();
         world.Run(async () =>
@@ -318,7 +318,7 @@ public sealed class HandleTests
     }
 
     [Fact]
-    public void A_stream_that_was_reset_and_then_stopped_makes_room_for_another()
+    public void A_reset_and_then_stopped_stream_returns_its_stream_credit()
     {
         using var world = new DriverWorld();
         world.Run(async () =>

@@ -15,7 +15,7 @@ public sealed class KeyLogFileTests
     };
 
     [Fact]
-    public async Task Lines_of_several_writers_are_all_there_and_whole()
+    public async Task Concurrent_writers_lose_and_interleave_no_lines()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "elsewhere each process needs its own file");
         const int Writers = 4;
@@ -73,7 +73,7 @@ public sealed class KeyLogFileTests
     }
 
     [Fact]
-    public void A_file_that_cannot_be_opened_is_told_and_done_without()
+    public void A_file_that_cannot_be_opened_disables_key_logging()
     {
         Assert.Null(Sink(Path.Combine(Path.GetTempPath(), "no such folder", "keys"), out var file));
         Assert.Null(file);

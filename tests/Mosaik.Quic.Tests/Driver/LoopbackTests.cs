@@ -7,7 +7,7 @@ namespace Mosaik.Quic.Tests.Driver;
 public sealed class LoopbackTests
 {
     internal const string Alpn = "test/1";
-    private static readonly TimeSpan Patience = BusyMachine.Patience;
+    private static readonly TimeSpan TestTimeout = BusyMachine.Timeout;
 
     public static TheoryData<SocketKind> Kinds => SocketKinds.All;
 
@@ -24,20 +24,20 @@ public sealed class LoopbackTests
         Random.Shared.NextBytes(data);
         var reading = HandleTests.ReadAll(stream);
         await stream.WriteAsync(data, completeWrites: true);
-        Assert.Equal(data, await reading.WaitAsync(Patience));
-        await serving.WaitAsync(Patience);
+        Assert.Equal(data, await reading.WaitAsync(TestTimeout));
+        await serving.WaitAsync(TestTimeout);
         Assert.Equal(IPAddress.Loopback, connection.RemoteEndPoint.Address);
     }
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task Connections_with_sockets_of_their_own_come_and_go(SocketKind kind)
+    public async Task Connections_with_dedicated_sockets_open_and_close_repeatedly(SocketKind kind)
     {
         const int Count = 10;
-        await using var one = Bind(1, kind, watched: true);
-        await using var other = Bind(2, kind, watched: true);
+        await using var one = Bind(1, kind, logKeys: true);
+        await using var other = Bind(2, kind, logKeys: true);
         var ports = await Task.WhenAll(
-            ServeAsync(one), ServeAsync(other), ExchangeAsync(one, other), ExchangeAsync(other, one)).WaitAsync(Patience);
+            ServeAsync(one), ServeAsync(other), ExchangeAsync(one, other), ExchangeAsync(other, one)).WaitAsync(TestTimeout);
         // Up to two ports may repeat, because the OS can reuse the port of a closed connection.
         Assert.InRange(ports.SelectMany(static list => list).Distinct().Count(), (2 * Count) - 2, 2 * Count);
         Assert.DoesNotContain(one.LocalEndPoints[0].Port, ports[1]);
@@ -74,7 +74,7 @@ public sealed class LoopbackTests
     }
 
     [Fact]
-    public async Task Who_reads_may_block_for_an_answer_or_for_the_end_of_its_endpoint()
+    public async Task A_read_continuation_may_block_on_another_read_or_on_disposal()
     {
         await using var server = Bind(1);
         var client = Bind(2);
@@ -83,8 +83,8 @@ public sealed class LoopbackTests
         var stream = await connection.OpenStreamAsync(QuicStreamDirection.Bidirectional);
         var reading = ReadAsync();
         await stream.WriteAsync(new byte[1]);
-        await reading.WaitAsync(Patience);
-        await Assert.ThrowsAsync<QuicException>(() => serving.WaitAsync(Patience)); // the client closed mid-stream
+        await reading.WaitAsync(TestTimeout);
+        await Assert.ThrowsAsync<QuicException>(() => serving.WaitAsync(TestTimeout)); // the client closed mid-stream
 
         async Task ReadAsync()
         {
@@ -107,7 +107,7 @@ public sealed class LoopbackTests
             using var ended = new ManualResetEventSlim();
             _ = task.ContinueWith(
                 _ => ended.Set(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
-            Assert.True(ended.Wait(Patience));
+            Assert.True(ended.Wait(TestTimeout));
         }
     }
 
@@ -140,11 +140,11 @@ public sealed class LoopbackTests
                 Assert.Equal(data, await HandleTests.ReadAll(stream));
             }));
         }).ToArray();
-        await Task.WhenAll([.. dialling, .. serving]).WaitAsync(Patience);
+        await Task.WhenAll([.. dialling, .. serving]).WaitAsync(TestTimeout);
     }
 
     [Fact]
-    public async Task Times_may_be_as_long_as_they_like()
+    public async Task Maximum_timeout_values_are_supported()
     {
         var options = Options(1) with
         {
@@ -158,9 +158,9 @@ public sealed class LoopbackTests
         var connection = await client.ConnectAsync(server.LocalEndPoints[0], server.PublicKey, [Alpn]);
         var stream = await connection.OpenStreamAsync(QuicStreamDirection.Bidirectional);
         await stream.WriteAsync(new byte[5], completeWrites: true);
-        Assert.Equal(5, (await HandleTests.ReadAll(stream).WaitAsync(Patience)).Length);
-        await serving.WaitAsync(Patience);
-        await stream.WaitAllAcknowledgedAsync().AsTask().WaitAsync(Patience);
+        Assert.Equal(5, (await HandleTests.ReadAll(stream).WaitAsync(TestTimeout)).Length);
+        await serving.WaitAsync(TestTimeout);
+        await stream.WaitAllAcknowledgedAsync().AsTask().WaitAsync(TestTimeout);
         Assert.Null(connection.CloseInfo);
     }
 
@@ -190,7 +190,7 @@ public sealed class LoopbackTests
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task Each_port_of_an_address_is_answered_from(SocketKind kind)
+    public async Task Replies_are_sent_from_the_port_that_was_contacted(SocketKind kind)
     {
         await using var server = QuicEndpoint.Bind(Options(1) with
         {
@@ -254,7 +254,7 @@ public sealed class LoopbackTests
             }
             await cancelling;
         }
-        await sending.WaitAsync(Patience);
+        await sending.WaitAsync(TestTimeout);
         Assert.Equal(Enumerable.Range(0, Count).Select(static i => (byte)i), received);
     }
 
@@ -288,9 +288,9 @@ public sealed class LoopbackTests
                 await client.DisposeAsync();
             else
                 client.Abort();
-            await Task.WhenAll(busy).WaitAsync(Patience);
+            await Task.WhenAll(busy).WaitAsync(TestTimeout);
             await server.DisposeAsync();
-            await serving.WaitAsync(Patience);
+            await serving.WaitAsync(TestTimeout);
         }
     }
 
@@ -340,8 +340,8 @@ public sealed class LoopbackTests
             var connection = await client.ConnectAsync(address, server.PublicKey, [Alpn]);
             var stream = await connection.OpenStreamAsync(QuicStreamDirection.Bidirectional);
             await stream.WriteAsync(new byte[5], completeWrites: true);
-            Assert.Equal(5, (await HandleTests.ReadAll(stream).WaitAsync(Patience)).Length);
-            await serving.WaitAsync(Patience);
+            Assert.Equal(5, (await HandleTests.ReadAll(stream).WaitAsync(TestTimeout)).Length);
+            await serving.WaitAsync(TestTimeout);
             Assert.Equal(address, connection.RemoteEndPoint);
         }
     }
@@ -352,12 +352,12 @@ public sealed class LoopbackTests
         await EchoAsync(connection);
     }
 
-    internal static QuicEndpoint Bind(byte seed, SocketKind kind = SocketKind.Own, bool watched = false)
+    internal static QuicEndpoint Bind(byte seed, SocketKind kind = SocketKind.Native, bool logKeys = false)
     {
         var options = Options(seed);
-        if (watched)
+        if (logKeys)
             options = options with { KeyLog = static _ => { } };
-        if (kind != SocketKind.Own)
+        if (kind != SocketKind.Native)
             options = options with { SocketFactory = local => kind.Open(local) };
         return QuicEndpoint.Bind(options);
     }

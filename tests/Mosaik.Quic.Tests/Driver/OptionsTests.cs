@@ -6,7 +6,7 @@ public sealed class OptionsTests
 {
     private static QuicOptions Valid => new() { IdentitySeed = new byte[32] };
 
-    public static TheoryData<string, Func<QuicOptions, QuicOptions>> Mistakes => new()
+    public static TheoryData<string, Func<QuicOptions, QuicOptions>> InvalidOptions => new()
     {
         { nameof(QuicOptions.IdentitySeed), static o => o with { IdentitySeed = new byte[31] } },
         { nameof(QuicOptions.AcceptedAlpn), static o => o with { AcceptedAlpn = [""] } },
@@ -39,8 +39,8 @@ public sealed class OptionsTests
     };
 
     [Theory]
-    [MemberData(nameof(Mistakes), DisableDiscoveryEnumeration = true)]
-    public void A_mistake_names_its_property(string property, Func<QuicOptions, QuicOptions> mistake)
+    [MemberData(nameof(InvalidOptions), DisableDiscoveryEnumeration = true)]
+    public void A_validation_error_names_the_property(string property, Func<QuicOptions, QuicOptions> mistake)
     {
         var e = Assert.Throws<ArgumentException>(() => mistake(Valid).Validate());
         Assert.StartsWith(property, e.Message, StringComparison.Ordinal);
@@ -48,7 +48,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void A_window_that_was_set_grows_only_when_that_is_asked_for()
+    public void An_explicit_window_grows_only_if_a_maximum_is_set()
     {
         static (long, long) Largest(QuicOptions o) => (o.MaxStreamReceiveWindow, o.MaxConnectionReceiveWindow);
         Assert.Equal((16_777_216, 47_831_648), Largest(Valid));
@@ -96,6 +96,6 @@ public sealed class OptionsTests
     [InlineData(
         "197f6b23e16c8532c6abc838facd5ea789be0c76b2920334039bfa8b3d368d61",
         "35vmm8v1di2j5hlbp0sfljauku4rs33mma906d03jft8mf9mhlgg.iroh.invalid")]
-    public void Server_names_follow_from_keys(string key, string name) =>
+    public void Server_names_are_derived_from_keys(string key, string name) =>
         Assert.Equal(name, Mosaik.Quic.Driver.ServerNames.Of(Convert.FromHexString(key)));
 }

@@ -11,7 +11,7 @@ public sealed class TurnTimerTests
     public void The_timer_follows_each_acknowledgement_only_on_an_idle_connection(int millisecondsPerPacket, int leastChanges, int mostChanges)
     {
         using var clock = new CountingTimer();
-        using var timer = new TurnTimer(clock, static () => { });
+        using var timer = new EventLoopTimer(clock, static () => { });
         for (var packet = 0; packet < 1000; packet++)
         {
             var now = TimeSpan.FromMilliseconds(packet * millisecondsPerPacket);

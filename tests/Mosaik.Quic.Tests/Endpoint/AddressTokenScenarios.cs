@@ -7,9 +7,9 @@ namespace Mosaik.Quic.Tests.Endpoint;
 public sealed class AddressTokenScenarios
 {
     [Fact]
-    public void Who_comes_again_is_spared_the_Retry_once_per_connection()
+    public void A_returning_client_skips_the_Retry_with_its_previous_token()
     {
-        (var world, var clientNode, var server, var replies) = Pressed();
+        (var world, var clientNode, var server, var replies) = UnderPressure();
         Connect(world, clientNode, server);
         Assert.Contains(PacketType.Retry, replies);
         for (var i = 0; i < 3; i++)
@@ -23,13 +23,13 @@ public sealed class AddressTokenScenarios
     [Fact]
     public void A_token_is_accepted_once_from_its_address_alone()
     {
-        (var world, var clientNode, var server, var replies) = Pressed();
+        (var world, var clientNode, var server, var replies) = UnderPressure();
         Connect(world, clientNode, server);
         replies.Clear();
         byte[]? first = null;
         world.Filter = d =>
         {
-            Note(d, replies);
+            RecordReply(d, replies);
             if (d.To.Equals(server.Address))
                 first ??= [.. d.Bytes];
             return false;
@@ -52,7 +52,7 @@ public sealed class AddressTokenScenarios
     [Fact]
     public void A_restarted_server_does_not_know_its_tokens()
     {
-        (var world, var clientNode, var server, var replies) = Pressed();
+        (var world, var clientNode, var server, var replies) = UnderPressure();
         Connect(world, clientNode, server);
         server.Restart();
         replies.Clear();
@@ -60,7 +60,7 @@ public sealed class AddressTokenScenarios
         Assert.Contains(PacketType.Retry, replies);
     }
 
-    private static (World World, Node Client, Node Server, List<PacketType> Replies) Pressed()
+    private static (World World, Node Client, Node Server, List<PacketType> Replies) UnderPressure()
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
@@ -68,13 +68,13 @@ public sealed class AddressTokenScenarios
         List<PacketType> replies = [];
         world.Filter = d =>
         {
-            Note(d, replies);
+            RecordReply(d, replies);
             return true;
         };
         return (world, client, server, replies);
     }
 
-    private static void Note(Datagram datagram, List<PacketType> replies)
+    private static void RecordReply(Datagram datagram, List<PacketType> replies)
     {
         if (datagram.From.Port == 2000 && PacketHeader.TryParse(datagram.Bytes, 0, out var header))
             replies.Add(header.Type);

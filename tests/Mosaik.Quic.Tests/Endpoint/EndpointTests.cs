@@ -58,17 +58,17 @@ public sealed class EndpointTests
         var datagram = new byte[1200];
         var random = new Random(1);
         var path = new PathAddress(IPEndPoint.Parse("10.0.0.1:1"));
-        const int Known = 1000, Count = 20_000;
+        const int WarmUp = 1000, Count = 20_000;
         long before = 0;
         for (var i = 0; i < Count; i++)
         {
-            if (i == Known) // warm-up is complete
+            if (i == WarmUp) // warm-up is complete
                 before = GC.GetAllocatedBytesForCurrentThread();
             random.NextBytes(datagram);
             server.Core.HandleDatagram(TimeSpan.Zero, path, Ecn.NotEct, datagram, out _);
         }
         // Allow up to one byte per datagram, because a shared pool may have been trimmed and must allocate new arrays.
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Count - Known);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Count - WarmUp);
         Assert.Equal(32UL, server.Core.Statistics.VersionNegotiationsSent);
         datagram[0] = 0xc0;
         for (var i = 1; i <= 100; i++) // the burst of 32 has refilled, then one more is allowed every 10 ms
@@ -163,7 +163,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Two_endpoints_do_not_reset_each_other_for_ever()
+    public void Two_endpoints_do_not_reset_each_other_indefinitely()
     {
         var world = new World();
         var a = world.Add("10.0.0.1:1000");
@@ -178,7 +178,7 @@ public sealed class EndpointTests
     [Theory]
     [InlineData(1199, 20)]
     [InlineData(1200, 7)]
-    public void Small_initials_and_short_ids_begin_nothing(int length, int idLength)
+    public void Small_initials_and_short_ids_create_no_connection(int length, int idLength)
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000", configureConnections: s => s with
@@ -241,7 +241,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Under_pressure_no_handshake_begins_without_a_proof()
+    public void Under_pressure_handshakes_require_address_validation()
     {
         var world = new World();
         var server = world.Add("10.0.0.2:2000", s => s with
@@ -277,7 +277,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Who_proves_an_address_comes_before_those_who_only_name_it()
+    public void A_validated_client_connects_during_a_flood_of_unvalidated_handshakes()
     {
         var world = new World();
         var server = world.Add("10.0.0.2:2000");
@@ -292,12 +292,12 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Under_pressure_a_proved_address_has_its_share_of_handshakes()
+    public void Under_pressure_handshakes_are_limited_per_validated_address()
     {
         var world = new World();
         var server = world.Add("10.0.0.2:2000", s => s with { HandshakePressureThreshold = 0, MaxUnfinishedHandshakesPerSource = 10 });
         var greedy = world.Add("10.0.0.1:1000");
-        world.Filter = d => !d.To.Equals(greedy.Address) || HandshakeTests.Types(d.Bytes) == "Retry";
+        world.Filter = d => !d.To.Equals(greedy.Address) || HandshakeTests.PacketTypes(d.Bytes) == "Retry";
         for (var i = 0; i < 15; i++)
             greedy.Connect(server);
         world.RunFor(0.1);
@@ -307,7 +307,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Retry_validates_the_address_and_the_handshake_goes_on()
+    public void Retry_validates_the_address_and_the_handshake_continues()
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
@@ -315,7 +315,7 @@ public sealed class EndpointTests
         List<string> log = [];
         world.Filter = d =>
         {
-            log.Add(HandshakeTests.Types(d.Bytes));
+            log.Add(HandshakeTests.PacketTypes(d.Bytes));
             return true;
         };
         Scenarios.EchoAtEnd(server);
@@ -328,7 +328,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Retry_token_of_another_run_is_refused_by_name_and_a_copy_ignored()
+    public void Retry_token_is_invalid_after_a_restart_and_ignored_from_another_address()
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
@@ -375,7 +375,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Retry_that_the_server_does_not_own_up_to_ends_the_handshake()
+    public void Retry_that_the_server_does_not_confirm_fails_the_handshake()
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
@@ -392,7 +392,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Busy_connections_leave_handshakes_their_turn()
+    public void Busy_connections_do_not_starve_handshakes()
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
@@ -412,7 +412,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Only_who_holds_more_than_a_share_of_the_budget_gets_no_more_credit()
+    public void Only_connections_above_their_share_of_the_budget_are_denied_credit()
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
@@ -423,7 +423,7 @@ public sealed class EndpointTests
         // The server does not read from two of the connections.
         Peer[] unread = [.. server.Peers.Take(2)];
         foreach (var peer in unread)
-            peer.ReadsAtOnce = false;
+            peer.AutoRead = false;
         foreach (var peer in peers)
             peer.Write(peer.Open(), Scenarios.Bytes(250_000));
         world.RunFor(5);
@@ -444,7 +444,7 @@ public sealed class EndpointTests
         // Reading restores the credit of the stalled connections.
         foreach (var peer in unread)
         {
-            peer.ReadsAtOnce = true;
+            peer.AutoRead = true;
             peer.ReadAll(0);
         }
         world.RunFor(5);
@@ -453,7 +453,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void A_first_packet_that_does_not_open_costs_no_connection()
+    public void An_undecryptable_first_packet_allocates_no_connection()
     {
         var world = new World();
         var server = world.Add("10.0.0.2:2000");
@@ -520,7 +520,7 @@ public sealed class EndpointTests
     }
 
     [Fact]
-    public void Many_connections_share_an_endpoint_and_are_all_forgotten()
+    public void Many_connections_share_an_endpoint_and_are_all_removed_after_close()
     {
         var world = new World();
         var client = world.Add("10.0.0.1:1000");
@@ -544,12 +544,12 @@ public sealed class EndpointTests
     {
         (var world, var clientNode, _, var client, _) = Scenarios.Connected();
         world.RunFor(0.5);
-        Assert.False(client.Core.Hooks.IsQueued);
-        Assert.False(client.Core.Hooks.IsEventQueued);
+        Assert.False(client.Core.Bookkeeping.IsQueued);
+        Assert.False(client.Core.Bookkeeping.IsEventQueued);
         Assert.NotNull(clientNode.Core.NextTimeout);
         var id = client.Open();
         client.Write(id, [1]);
-        Assert.True(client.Core.Hooks.IsQueued);
+        Assert.True(client.Core.Bookkeeping.IsQueued);
     }
 
     [Fact]
@@ -562,9 +562,9 @@ public sealed class EndpointTests
         client.Write(id, Scenarios.Bytes(100));
         var buffer = new byte[Transmit.MaxBytes];
         Assert.True(clientNode.Core.PollTransmit(world.Now, buffer, out var first));
-        Assert.Equal("OneRtt", HandshakeTests.Types(buffer.AsSpan(0, first.SegmentSize)));
+        Assert.Equal("OneRtt", HandshakeTests.PacketTypes(buffer.AsSpan(0, first.SegmentSize)));
         Assert.True(clientNode.Core.PollTransmit(world.Now, buffer, out var then));
-        Assert.Equal("Initial", HandshakeTests.Types(buffer.AsSpan(0, then.SegmentSize)));
+        Assert.Equal("Initial", HandshakeTests.PacketTypes(buffer.AsSpan(0, then.SegmentSize)));
         Assert.False(second.Connected);
     }
 
@@ -591,17 +591,17 @@ public sealed class EndpointTests
         var server = world.Add("10.0.0.2:2000");
         QuicConnectionCore[] cores = [.. Enumerable.Range(0, 40).Select(_ => client.Connect(server).Core)];
         foreach (var core in cores)
-            core.Hooks = default;
+            core.Bookkeeping = default;
         var heap = new TimerHeap();
         for (var i = 0; i < 5000; i++)
         {
             var core = cores[(int)world.Random.NextBelow(40)];
             heap.Set(core, world.Random.NextBelow(4) == 0 ? null : TimeSpan.FromTicks((long)world.Random.NextBelow(50)));
-            QuicConnectionCore[] set = [.. cores.Where(c => c.Hooks.Deadline is not null)];
+            QuicConnectionCore[] set = [.. cores.Where(c => c.Bookkeeping.Deadline is not null)];
             Assert.Equal(set.Length, heap.Count);
-            Assert.Equal(set.Length == 0 ? null : set.Min(c => c.Hooks.Deadline), heap.Next);
+            Assert.Equal(set.Length == 0 ? null : set.Min(c => c.Bookkeeping.Deadline), heap.Next);
             if (set.Length > 0)
-                Assert.Equal(set.OrderBy(c => c.Hooks.Deadline).ThenBy(c => c.Id).First(), heap.First);
+                Assert.Equal(set.OrderBy(c => c.Bookkeeping.Deadline).ThenBy(c => c.Id).First(), heap.First);
         }
     }
 

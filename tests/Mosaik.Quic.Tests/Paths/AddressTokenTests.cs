@@ -10,7 +10,7 @@ public sealed class AddressTokenTests
     private static readonly byte[] Key = new byte[32];
 
     [Fact]
-    public void A_token_is_good_for_its_address_its_key_and_a_day()
+    public void A_token_is_valid_for_one_address_one_key_and_one_day()
     {
         var token = AddressToken.Create(Key, T0, Client, 77);
         Assert.True(AddressToken.IsValid(Key, T0 + AddressToken.Lifetime - TimeSpan.FromTicks(1), Client, token, out var number));
@@ -29,7 +29,7 @@ public sealed class AddressTokenTests
     }
 
     [Fact]
-    public void It_is_never_taken_for_the_token_of_a_Retry() => Assert.Equal(
+    public void An_address_token_is_not_accepted_as_a_Retry_token() => Assert.Equal(
         RetryTokenStatus.Unknown,
         RetryToken.Check(Key, T0, new IPEndPoint(Client, 1), new(new byte[8]), AddressToken.Create(Key, T0, Client, 1), out _));
 }

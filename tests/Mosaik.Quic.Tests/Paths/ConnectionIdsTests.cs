@@ -18,17 +18,17 @@ public sealed class ConnectionIdsTests
         return token;
     }
 
-    private static List<ulong> Write(LocalConnectionIds ids, int room = 1200)
+    private static List<ulong> Write(LocalConnectionIds ids, int capacity = 1200)
     {
-        var writer = new FrameWriter(new byte[room]);
+        var writer = new FrameWriter(new byte[capacity]);
         var sent = new SentFrameList();
         ids.WriteFrames(ref writer, ref sent);
         return Sequences(ref sent, SentFrameKind.NewConnectionId);
     }
 
-    private static List<ulong> Write(RemoteConnectionIds ids, int room = 1200)
+    private static List<ulong> Write(RemoteConnectionIds ids, int capacity = 1200)
     {
-        var writer = new FrameWriter(new byte[room]);
+        var writer = new FrameWriter(new byte[capacity]);
         var sent = new SentFrameList();
         ids.WriteFrames(ref writer, ref sent);
         return Sequences(ref sent, SentFrameKind.RetireConnectionId);
@@ -61,7 +61,7 @@ public sealed class ConnectionIdsTests
     [InlineData(5, 4)]
     [InlineData(12, 4)]
     [InlineData(ulong.MaxValue, 4)]
-    public void Issues_the_smaller_of_the_peers_limit_and_five_less_one(ulong peerLimit, int issued)
+    public void Issues_ids_until_the_peers_limit_or_five_are_active(ulong peerLimit, int issued)
     {
         Assert.Equal(0, new LocalConnectionIds(Id(0)).MissingCount);
         var ids = Issued(peerLimit);
@@ -115,7 +115,7 @@ public sealed class ConnectionIdsTests
     public void A_lost_frame_is_sent_again_while_the_id_is_active()
     {
         var ids = Issued(4);
-        Assert.Equal([1ul], Write(ids, room: 30));          // one frame has 28 bytes
+        Assert.Equal([1ul], Write(ids, capacity: 30));          // one frame has 28 bytes
         Assert.Equal([2ul, 3ul], Write(ids));
         ids.OnLost(2);
         ids.OnLost(2);
@@ -225,7 +225,7 @@ public sealed class ConnectionIdsTests
     }
 
     [Fact]
-    public void Each_address_has_an_id_of_its_own()
+    public void Each_address_uses_a_separate_id()
     {
         IPEndPoint home = IPEndPoint.Parse("10.0.0.1:1"), a = IPEndPoint.Parse("10.0.0.2:1"), b = IPEndPoint.Parse("10.0.0.3:1");
         var ids = new RemoteConnectionIds(Id(0));
@@ -262,7 +262,7 @@ public sealed class ConnectionIdsTests
     }
 
     [Fact]
-    public void Our_own_retirements_leave_room_for_those_that_the_peer_asks_for()
+    public void Local_retirements_leave_capacity_for_those_the_peer_requests()
     {
         var ids = new RemoteConnectionIds(Id(0));
         ulong newest = 0;

@@ -25,11 +25,11 @@ public sealed class MtuDiscoveryTests
     [InlineData(1440)]
     [InlineData(8900)]
     [InlineData(60_000)]
-    public void The_size_of_the_path_is_found(int carried)
+    public void The_path_mtu_is_found(int pathMtu)
     {
         var mtu = new MtuDiscovery(1200, 60_000);
-        var probes = Search(mtu, T0, carried);
-        Assert.InRange(mtu.Current, carried - MtuDiscovery.Resolution, carried);
+        var probes = Search(mtu, T0, pathMtu);
+        Assert.InRange(mtu.Current, pathMtu - MtuDiscovery.Resolution, pathMtu);
         Assert.InRange(probes, 1, 45);
         // Routes change, so the search repeats after the search interval.
         Assert.False(mtu.TryTakeProbe(T0 + MtuDiscovery.SearchInterval - TimeSpan.FromSeconds(1), out _));
@@ -54,7 +54,7 @@ public sealed class MtuDiscoveryTests
     }
 
     [Fact]
-    public void What_the_system_refuses_is_too_large_at_once()
+    public void A_size_that_the_os_rejects_is_not_probed_again()
     {
         var mtu = new MtuDiscovery(1200, 9000);
         Assert.True(mtu.TryTakeProbe(T0, out var size));
@@ -77,13 +77,13 @@ public sealed class MtuDiscoveryTests
         Assert.Equal(1452, mtu.Current);
     }
 
-    private static int Search(MtuDiscovery mtu, TimeSpan now, int carried)
+    private static int Search(MtuDiscovery mtu, TimeSpan now, int pathMtu)
     {
         var probes = 0;
         for (; mtu.TryTakeProbe(now, out var size); probes++)
         {
             Assert.True(size > mtu.Current);
-            if (size <= carried)
+            if (size <= pathMtu)
                 mtu.OnAcknowledged(size);
             else
                 mtu.OnLost(size);

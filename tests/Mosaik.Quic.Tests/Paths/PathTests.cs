@@ -18,7 +18,7 @@ public sealed class PathTests
         new(Address(1000), validated, new TestRandom(seed), new RttEstimator(), new NewReno());
 
     [Fact]
-    public void Addresses_are_equal_by_remote_and_canonical()
+    public void Addresses_are_compared_by_canonical_remote_endpoint()
     {
         var v4 = Address(4433, "198.51.100.7");
         var mapped = new PathAddress(new IPEndPoint(IPAddress.Parse("::ffff:198.51.100.7"), 4433), IPAddress.Parse("::ffff:10.0.0.1"));
@@ -72,7 +72,7 @@ public sealed class PathTests
     }
 
     [Fact]
-    public void A_challenge_is_answered_with_its_own_data_only()
+    public void Only_a_response_with_the_challenge_data_validates_the_path()
     {
         var path = Path();
         Assert.False(path.TryTakeChallenge(isFullSize: true, out _));
@@ -185,7 +185,7 @@ public sealed class PathTests
     }
 
     [Fact]
-    public void Who_moves_on_during_a_validation_is_followed_and_the_proved_path_is_kept()
+    public void A_second_migration_during_validation_keeps_the_validated_fallback()
     {
         var migration = Migration();
         var proved = migration.Current;
@@ -215,7 +215,7 @@ public sealed class PathTests
     }
 
     [Fact]
-    public void An_answer_to_a_small_challenge_proves_the_address_and_not_the_size()
+    public void A_response_to_a_small_challenge_validates_the_address_but_not_the_mtu()
     {
         var migration = Migration();
         migration.TryMigrate(T0, Address(2000), Ms(300));
@@ -230,7 +230,7 @@ public sealed class PathTests
     }
 
     [Fact]
-    public void Four_changes_per_second_are_considered()
+    public void At_most_four_migrations_per_second_are_accepted()
     {
         var migration = Migration();
         for (var i = 0; i < 4; i++)

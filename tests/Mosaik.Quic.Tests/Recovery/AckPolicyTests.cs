@@ -43,7 +43,7 @@ public sealed class AckPolicyTests
     }
 
     [Fact]
-    public void A_drain_of_32_packets_needs_one_ack()
+    public void A_batch_of_32_packets_needs_one_ack()
     {
         var policy = new AckPolicy(PacketSpaceId.Application);
         for (ulong n = 0; n < 32; n++)

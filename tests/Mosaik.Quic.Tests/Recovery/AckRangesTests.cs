@@ -30,7 +30,7 @@ public sealed class AckRangesTests
     }
 
     [Fact]
-    public void Keeps_sixty_four_ranges_and_gives_up_the_oldest()
+    public void Keeps_sixty_four_ranges_and_drops_the_oldest()
     {
         var ranges = new AckRanges();
         for (ulong n = 0; n < 65; n++)
@@ -62,7 +62,7 @@ public sealed class AckRangesTests
     }
 
     [Fact]
-    public void Tells_duplicates_among_at_least_the_last_128_numbers()
+    public void Detects_duplicates_among_at_least_the_last_128_numbers()
     {
         var ranges = new AckRanges();
         ranges.TryAdd(5000);

@@ -128,7 +128,7 @@ public sealed class LossDetectionTests
     }
 
     [Fact]
-    public void An_ack_of_a_number_left_out_is_a_protocol_violation()
+    public void An_ack_of_a_skipped_number_is_a_protocol_violation()
     {
         var h = new LossHarness(skipWith: new TestRandom(7));
         h.Loss.OnHandshakeConfirmed(h.Now);
@@ -163,7 +163,7 @@ public sealed class LossDetectionTests
     public void The_counters_of_an_ecn_ack_are_kept()
     {
         var h = new LossHarness().Established();
-        h.Loss.IsMarking = true;
+        h.Loss.IsEcnMarking = true;
         h.Send();
         Assert.Null(h.Loss.OnAckReceived(h.Now, PacketSpaceId.Application, 0, [new(0, 1)], new EcnCounts(1, 0, 0)));
         Assert.Equal(new EcnCounts(1, 0, 0), h.Loss[PacketSpaceId.Application].Ecn);

@@ -24,7 +24,7 @@ public sealed class LossDetectorPropertyTests
         private readonly HashSet<ulong> _reported = [];
         private readonly CongestionController _congestion = cubic ? new Cubic() : new NewReno();
         private TimeSpan _now = TimeSpan.FromSeconds(1);
-        private bool _once = true;
+        private bool _isReportedOnce = true;
 
         public bool Play((int Action, int Value)[] script)
         {
@@ -60,8 +60,8 @@ public sealed class LossDetectorPropertyTests
                         }
                         break;
                 }
-                Forget(space);
-                if (!_once || _congestion.BytesInFlight != _outstanding.Values.Sum() || _congestion.Window < _congestion.MinimumWindow
+                RemoveResolved(space);
+                if (!_isReportedOnce || _congestion.BytesInFlight != _outstanding.Values.Sum() || _congestion.Window < _congestion.MinimumWindow
                     || space.Sent.AckElicitingCount != _outstanding.Count)
                 {
                     return false;
@@ -84,20 +84,20 @@ public sealed class LossDetectorPropertyTests
                 return;
             var number = frames[0].Id;
             foreach (var frame in frames)
-                _once &= frame.Id == number;
-            _once &= _reported.Add(number);
+                _isReportedOnce &= frame.Id == number;
+            _isReportedOnce &= _reported.Add(number);
         }
 
         /// <summary>
         /// Removes from the model the packets that the detector has resolved. Only the detector knows which packets it declared lost.
         /// </summary>
-        private void Forget(PacketSpace space)
+        private void RemoveResolved(PacketSpace space)
         {
             foreach (var number in _outstanding.Keys.ToArray())
             {
                 if (!space.Sent.IsOutstanding(number))
                 {
-                    _once &= _reported.Contains(number);
+                    _isReportedOnce &= _reported.Contains(number);
                     _outstanding.Remove(number);
                 }
             }

@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Tests.Recovery;
 public sealed class PacketSpaceTests
 {
     [Fact]
-    public void Leaves_out_exactly_one_number_in_each_interval()
+    public void Skips_exactly_one_number_in_each_interval()
     {
         Gen.ULong.ForAll(seed =>
         {
@@ -35,7 +35,7 @@ public sealed class PacketSpaceTests
     }
 
     [Fact]
-    public void Number_zero_may_be_the_one_left_out()
+    public void Number_zero_may_be_skipped()
     {
         bool zero = false, other = false;
         for (ulong seed = 0; seed < 1000 && !(zero && other); seed++)
@@ -48,7 +48,7 @@ public sealed class PacketSpaceTests
     }
 
     [Fact]
-    public void Neighboring_numbers_of_two_intervals_may_both_be_left_out()
+    public void Neighboring_numbers_of_two_intervals_may_both_be_skipped()
     {
         var space = new PacketSpace(PacketSpaceId.Application, new EdgeRandom());
         ulong last = 0;
@@ -58,7 +58,7 @@ public sealed class PacketSpaceTests
     }
 
     [Fact]
-    public void Without_the_rule_numbers_have_no_gaps()
+    public void Without_skipping_numbers_have_no_gaps()
     {
         var space = new PacketSpace(PacketSpaceId.Initial);
         for (ulong n = 0; n < 1000; n++)
@@ -78,7 +78,7 @@ public sealed class PacketSpaceTests
     }
 
     [Fact]
-    public void After_32_packets_without_an_answer_a_ping_is_wanted()
+    public void A_ping_is_requested_after_32_ack_only_packets()
     {
         var space = new PacketSpace(PacketSpaceId.Application);
         for (var i = 0; i < PacketSpace.AckOnlyPacketsBeforePing; i++)

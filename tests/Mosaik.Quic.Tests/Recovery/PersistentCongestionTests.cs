@@ -43,7 +43,7 @@ public sealed class PersistentCongestionTests
     }
 
     [Fact]
-    public void Numbers_left_out_do_not_end_the_run()
+    public void Skipped_numbers_do_not_end_the_run()
     {
         var h = new LossHarness(skipWith: new AlwaysTwo());
         h.Established(rttMs: 100);
@@ -120,7 +120,7 @@ public sealed class PersistentCongestionTests
     }
 
     [Fact]
-    public void The_minimum_round_trip_starts_again()
+    public void Persistent_congestion_resets_the_minimum_rtt()
     {
         var h = new LossHarness().Established(rttMs: 100);
         h.Send();

@@ -127,7 +127,7 @@ public sealed class ProbeTimeoutTests
     }
 
     [Fact]
-    public void The_timer_stops_at_the_amplification_limit_and_goes_on_when_it_is_lifted()
+    public void The_timer_stops_at_the_amplification_limit_and_resumes_when_it_is_lifted()
     {
         var h = new LossHarness(isServer: true);
         h.Send(PacketSpaceId.Initial);

@@ -53,7 +53,7 @@ public sealed class RttEstimatorTests
     }
 
     [Fact]
-    public void A_clock_that_stands_still_gives_zero_and_the_granularity_holds()
+    public void A_negative_sample_becomes_zero_and_timers_keep_their_granularity()
     {
         var rtt = new RttEstimator();
         rtt.Update(Ms(-5), TimeSpan.Zero);
@@ -63,7 +63,7 @@ public sealed class RttEstimatorTests
     }
 
     [Fact]
-    public void The_minimum_can_start_again()
+    public void The_minimum_can_be_reset()
     {
         var rtt = new RttEstimator();
         rtt.Update(Ms(10), TimeSpan.Zero);

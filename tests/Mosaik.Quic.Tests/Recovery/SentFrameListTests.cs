@@ -52,7 +52,7 @@ public sealed class SentFrameListTests
     }
 
     [Fact]
-    public void Takes_back_frames_that_did_not_fit()
+    public void Truncate_removes_the_last_frames()
     {
         var list = new SentFrameList();
         for (ulong i = 0; i < 6; i++)

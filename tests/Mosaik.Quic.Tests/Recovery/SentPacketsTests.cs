@@ -28,7 +28,7 @@ public sealed class SentPacketsTests
     }
 
     [Fact]
-    public void An_idle_ring_is_given_up_and_numbers_go_on()
+    public void An_empty_ring_is_released_and_numbering_continues()
     {
         var sent = new SentPackets();
         for (ulong n = 0; n < 1000; n++)
@@ -57,9 +57,9 @@ public sealed class SentPacketsTests
         Assert.False(sent.IsOutstanding(2));
         sent.Resolve(0, SentPacketState.Lost);
         Assert.Equal(3ul, sent.First);
-        Assert.True(sent.PassedAcknowledged);
+        Assert.True(sent.SkippedAcknowledgedPacket);
         sent.Resolve(3, SentPacketState.Lost);
-        Assert.False(sent.PassedAcknowledged);
+        Assert.False(sent.SkippedAcknowledgedPacket);
         Assert.Equal(2, sent.Count);
         Assert.Throws<ArgumentOutOfRangeException>(() => sent.Resolve(3, SentPacketState.Lost));
         sent.Resolve(5, SentPacketState.Acknowledged);
@@ -68,7 +68,7 @@ public sealed class SentPacketsTests
     }
 
     [Fact]
-    public void Numbers_left_out_are_not_outstanding()
+    public void Skipped_numbers_are_not_outstanding()
     {
         var sent = new SentPackets();
         Add(sent, 1);
@@ -79,7 +79,7 @@ public sealed class SentPacketsTests
         Assert.False(sent.IsOutstanding(5));
         sent.Resolve(1, SentPacketState.Acknowledged);
         Assert.Equal(4ul, sent.First);
-        Assert.False(sent.PassedAcknowledged);
+        Assert.False(sent.SkippedAcknowledgedPacket);
         sent.Resolve(4, SentPacketState.Acknowledged);
         Assert.Equal(0, sent.Count);
         Add(sent, 1_000_000);
@@ -87,7 +87,7 @@ public sealed class SentPacketsTests
     }
 
     [Fact]
-    public void Records_nobody_answers_do_not_pile_up()
+    public void Ack_only_packets_do_not_accumulate()
     {
         var sent = new SentPackets();
         for (ulong n = 0; n < 10_000; n++)

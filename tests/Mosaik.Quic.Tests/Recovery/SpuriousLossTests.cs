@@ -24,10 +24,10 @@ public sealed class SpuriousLossTests
     }
 
     [Fact]
-    public void A_window_that_was_reduced_for_marks_stays_so()
+    public void A_reduction_caused_by_ecn_marks_is_not_undone()
     {
         var h = new LossHarness().Established();
-        h.Loss.IsMarking = true;
+        h.Loss.IsEcnMarking = true;
         for (var i = 0; i < 10; i++)
             h.Send();
         var before = h.Loss.Congestion.Window;
@@ -43,7 +43,7 @@ public sealed class SpuriousLossTests
     }
 
     [Fact]
-    public void Every_lost_packet_has_to_arrive()
+    public void A_reduction_is_undone_only_if_every_lost_packet_is_acknowledged()
     {
         var losses = new SpuriousLosses();
         Assert.False(losses.Remove(0, 100));

@@ -8,7 +8,7 @@ namespace Mosaik.Quic.Tests.Streams;
 public sealed class CryptoStreamTests
 {
     [Fact]
-    public void A_large_message_crosses_loss_and_reordering()
+    public void A_large_message_survives_loss_and_reordering()
     {
         for (ulong seed = 0; seed < 50; seed++)
         {

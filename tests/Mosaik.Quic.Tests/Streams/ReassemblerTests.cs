@@ -34,11 +34,11 @@ public sealed class ReassemblerTests
                     var count = reassembler.Read(buffer.AsSpan(0, random.Below(buffer.Length)));
                     read.AddRange(buffer.AsSpan(0, count));
                 }
-                Assert.True(reassembler.MemoryHeld <= (2 * (reassembler.Readable + reassembler.BytesBeyondGap))
+                Assert.True(reassembler.MemoryHeld <= (2 * (reassembler.Readable + reassembler.OutOfOrderBytes))
                     + (2 * ByteQueue.LargestBlock) + (16 * 1024));
             }
             Assert.Equal(source, read);
-            Assert.Equal((0, 0, 0), (reassembler.Ranges, reassembler.BytesBeyondGap, reassembler.MemoryHeld));
+            Assert.Equal((0, 0, 0), (reassembler.Ranges, reassembler.OutOfOrderBytes, reassembler.MemoryHeld));
         }
     }
 
@@ -81,7 +81,7 @@ public sealed class ReassemblerTests
             var at = backwards ? Total - i : i;
             Assert.True(reassembler.TryInsert((ulong)at, source.AsSpan(at, 1)));
             Assert.Equal(1, reassembler.Ranges);
-            Assert.True(reassembler.MemoryHeld <= (2 * reassembler.BytesBeyondGap) + (16 * 1024) + (16 * 600));
+            Assert.True(reassembler.MemoryHeld <= (2 * reassembler.OutOfOrderBytes) + (16 * 1024) + (16 * 600));
         }
         Assert.True(reassembler.TryInsert(0, source.AsSpan(0, 1)));
         var read = new byte[Total];

@@ -182,7 +182,7 @@ public sealed class StreamSetTests
     }
 
     [Fact]
-    public void Sending_stops_at_the_limits_and_says_so_once()
+    public void Sending_stops_at_the_limits_and_sends_blocked_frames_once()
     {
         using var client = Create(isServer: false);
         for (var i = 0; i < 3; i++)
@@ -192,7 +192,7 @@ public sealed class StreamSetTests
         }
         Assert.Equal(
             ["Stream 0 0+1000", "Stream 4 0+1000", "Stream 8 0+500"],
-            Frames(client, room: 4000).Where(f => f.StartsWith("Stream ", StringComparison.Ordinal)));
+            Frames(client, capacity: 4000).Where(f => f.StartsWith("Stream ", StringComparison.Ordinal)));
         Assert.Equal(["DataBlocked 0 2500", "StreamDataBlocked 0 1000", "StreamDataBlocked 4 1000"], Frames(client).Order());
         Assert.False(client.HasPendingFrames);
         Assert.Null(client.OnMaxData(2400));   // lower than before: late
@@ -335,7 +335,7 @@ public sealed class StreamSetTests
     }
 
     [Fact]
-    public void Fin_travels_with_the_last_bytes()
+    public void Fin_is_sent_with_the_last_bytes()
     {
         using var client = Create(isServer: false);
         client.TryOpen(true, out var id);
@@ -358,7 +358,7 @@ public sealed class StreamSetTests
     }
 
     [Fact]
-    public void A_writer_waits_at_256_KiB_unsent_and_goes_on_at_half()
+    public void A_writer_blocks_at_256_KiB_unsent_and_resumes_at_half()
     {
         using var client = new StreamSet(isServer: false, TransportParametersTests.Profile());
         client.ApplyPeerParameters(TransportParametersTests.Profile());
@@ -375,7 +375,7 @@ public sealed class StreamSetTests
     }
 
     [Fact]
-    public void Writers_wait_at_ten_million_unacknowledged_bytes_and_all_go_on()
+    public void Writers_block_at_ten_million_unacknowledged_bytes_and_all_resume()
     {
         using var client = new StreamSet(isServer: false, TransportParametersTests.Profile());
         client.ApplyPeerParameters(TransportParametersTests.Profile() with
@@ -443,9 +443,9 @@ public sealed class StreamSetTests
         return [.. events];
     }
 
-    private static SentFrame[] Sent(StreamSet set, int room = 1200)
+    private static SentFrame[] Sent(StreamSet set, int capacity = 1200)
     {
-        var writer = new FrameWriter(new byte[room]);
+        var writer = new FrameWriter(new byte[capacity]);
         var sent = default(SentFrameList);
         set.WriteFrames(ref writer, ref sent);
         var frames = sent.AsSpan().ToArray();
@@ -453,6 +453,6 @@ public sealed class StreamSetTests
         return frames;
     }
 
-    private static string[] Frames(StreamSet set, int room = 1200) => [.. Sent(set, room).Select(f =>
+    private static string[] Frames(StreamSet set, int capacity = 1200) => [.. Sent(set, capacity).Select(f =>
         f.Kind == SentFrameKind.Stream ? $"Stream {f.Id} {f.Offset}+{f.Length}" : $"{f.Kind} {f.Id} {f.Offset}")];
 }

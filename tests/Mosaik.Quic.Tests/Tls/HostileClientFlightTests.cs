@@ -56,7 +56,7 @@ public sealed class HostileClientFlightTests
 
     [Theory]
     [MemberData(nameof(FlightNames))]
-    public void Judges_a_client_flight(string name)
+    public void Validates_a_client_flight(string name)
     {
         var (edit, alert) = Flights[name];
         using var server = TlsPair.StartServer();
@@ -77,7 +77,7 @@ public sealed class HostileClientFlightTests
     }
 
     [Fact]
-    public void One_byte_at_a_time_fails_like_one_piece()
+    public void A_bad_flight_also_fails_when_delivered_byte_by_byte()
     {
         using var server = TlsPair.StartServer();
         using var puppet = EnterHandshake(server);
@@ -89,7 +89,7 @@ public sealed class HostileClientFlightTests
     }
 
     [Fact]
-    public void Nothing_may_come_at_another_level_before_the_end()
+    public void A_flight_at_the_wrong_encryption_level_is_rejected()
     {
         foreach (var level in (EncryptionLevel[])[EncryptionLevel.Initial, EncryptionLevel.OneRtt])
         {

@@ -118,7 +118,7 @@ public sealed class HostileClientHelloTests
 
     [Theory]
     [MemberData(nameof(HarmlessNames))]
-    public void Accepts_what_honest_strangers_send(string name)
+    public void Accepts_valid_variations_from_other_implementations(string name)
     {
         using var server = TlsPair.StartServer();
         Assert.True(server.Core.Receive(EncryptionLevel.Initial, TlsPair.PuppetClientHello(Harmless[name])), server.Core.Reason);

@@ -137,7 +137,7 @@ public sealed class HostileServerTests
 
     [Theory]
     [MemberData(nameof(RetryNames))]
-    public void Judges_a_hello_retry_request(string name)
+    public void Validates_a_hello_retry_request(string name)
     {
         var (edit, alert) = Retries[name];
         using var client = TlsPair.StartClient();
@@ -155,7 +155,7 @@ public sealed class HostileServerTests
         var second = client.Take(EncryptionLevel.Initial);
         Assert.True(ClientHello.TryParse(first.AsSpan(4), out var one));
         Assert.True(ClientHello.TryParse(second.AsSpan(4), out var two));
-        Assert.True(one.IsRepeatedBy(two));
+        Assert.True(one.IsValidSecondHello(two));
         Assert.Equal(
             puppet.HelloExtensions!.Where(e => e.Type == 44).Select(e => e.Data),
             TlsMessages.Split(two.Extensions).Where(e => e.Type == 44).Select(e => e.Data));
@@ -182,7 +182,7 @@ public sealed class HostileServerTests
 
     [Theory]
     [MemberData(nameof(FlightNames))]
-    public void Judges_a_server_flight(string name)
+    public void Validates_a_server_flight(string name)
     {
         var (edit, alert) = Flights[name];
         using var client = TlsPair.StartClient();
@@ -207,7 +207,7 @@ public sealed class HostileServerTests
     [InlineData(SmallOrder)]
     [InlineData(NonCanonical)]
     [InlineData("0100000000000000000000000000000000000000000000000000000000000000")]
-    public void Nothing_verifies_under_a_bad_point_even_if_it_was_dialled(string key)
+    public void An_invalid_point_fails_verification_even_as_the_expected_key(string key)
     {
         var bad = TlsMessages.Hex(key);
         using var client = TlsPair.StartClient(TlsPair.ClientSettings with { Random = new SeededRandom(1), ExpectedPeerKey = bad });

@@ -35,7 +35,7 @@ public sealed class TlsHandshakeTests
     }
 
     [Fact]
-    public void Traffic_secrets_are_forgotten_when_the_handshake_is_complete()
+    public void Traffic_secrets_are_zeroed_when_the_handshake_is_complete()
     {
         using var client = TlsPair.StartClient();
         using var server = TlsPair.StartServer();
@@ -113,7 +113,7 @@ public sealed class TlsHandshakeTests
     }
 
     [Fact]
-    public void Flights_have_the_sizes_of_the_profile()
+    public void Flights_have_the_expected_sizes()
     {
         SystemCiphers.Need(CipherSuite.ChaCha20Poly1305Sha256); // the expected sizes include this suite
         using var client = TlsPair.StartClient(TlsPair.ClientSettings with
@@ -168,7 +168,7 @@ public sealed class TlsHandshakeTests
     }
 
     [Fact]
-    public void Two_protocols_without_overlap_do_not_meet()
+    public void The_handshake_fails_without_a_common_alpn_protocol()
     {
         using var client = TlsPair.StartClient();
         using var server = TlsPair.StartServer(TlsPair.ServerSettings with { Random = new SeededRandom(2), Alpn = ["other"] });
@@ -180,7 +180,7 @@ public sealed class TlsHandshakeTests
     }
 
     [Fact]
-    public void Exporter_depends_on_label_and_context_and_waits_for_the_end()
+    public void Exporter_depends_on_label_and_context_and_requires_a_complete_handshake()
     {
         using var client = TlsPair.StartClient();
         using var server = TlsPair.StartServer();

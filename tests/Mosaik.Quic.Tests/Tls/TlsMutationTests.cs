@@ -27,7 +27,7 @@ public sealed class TlsMutationTests
         Gen.Select(OneMutation.Array[1, 4], Gen.Bool, Gen.Int[0, 40], (mutations, fix, piece) => (mutations, fix, piece));
 
     [Fact]
-    public void Server_survives_damaged_client_hellos()
+    public void Server_survives_mutated_client_hellos()
     {
         byte[][] corpus =
         [
@@ -47,7 +47,7 @@ public sealed class TlsMutationTests
     }
 
     [Fact]
-    public void Parsers_survive_damaged_client_hellos()
+    public void Parsers_survive_mutated_client_hellos()
     {
         var hello = TlsPair.PuppetClientHello()[4..];
         var other = TlsPair.PuppetClientHello(h => h.Extensions.Reverse())[4..];
@@ -58,7 +58,7 @@ public sealed class TlsMutationTests
                 if (!ClientHello.TryParse(bytes, out var parsed) || TlsExtensions.Check(parsed.Extensions) is not null)
                     return;
                 Assert.True(ClientHello.TryParse(other, out var second));
-                parsed.IsRepeatedBy(second);
+                parsed.IsValidSecondHello(second);
                 var extensions = new TlsExtensions(parsed.Extensions);
                 var total = 0;
                 while (extensions.TryNext(out _, out var data))
@@ -73,7 +73,7 @@ public sealed class TlsMutationTests
     }
 
     [Fact]
-    public void Client_survives_damaged_server_hellos()
+    public void Client_survives_mutated_server_hellos()
     {
         using var puppet = new TlsPuppet(isServer: true);
         var hello = puppet.Hello(new byte[32]);
@@ -91,7 +91,7 @@ public sealed class TlsMutationTests
     }
 
     [Fact]
-    public void Client_survives_damaged_server_flights()
+    public void Client_survives_mutated_server_flights()
     {
         using var puppet = new TlsPuppet(isServer: true);
         using var template = TlsPair.StartClient(ReplayedClient());
@@ -116,7 +116,7 @@ public sealed class TlsMutationTests
     }
 
     [Fact]
-    public void Server_survives_damaged_client_flights()
+    public void Server_survives_mutated_client_flights()
     {
         var clientHello = TlsPair.PuppetClientHello();
         using var template = TlsPair.StartServer(ReplayedServer());

@@ -15,7 +15,7 @@ public sealed class TracePacketTests
     public static TheoryData<string> Traces => TraceFile.Names(_ => true);
 
     [Fact]
-    public void Twelve_traces_are_there() => Assert.Equal(12, TraceFile.All.Count);
+    public void All_twelve_traces_are_loaded() => Assert.Equal(12, TraceFile.All.Count);
 
     [Theory]
     [MemberData(nameof(Traces))]
@@ -57,7 +57,7 @@ public sealed class TracePacketTests
 
     [Theory]
     [MemberData(nameof(Traces))]
-    public void Opens_every_packet(string name)
+    public void Decrypts_every_packet(string name)
     {
         var trace = TraceFile.Get(name);
         using var keyring = new TraceKeyring(trace);
@@ -91,7 +91,7 @@ public sealed class TracePacketTests
 
     [Theory]
     [MemberData(nameof(Traces))]
-    public void Seals_every_packet_to_the_same_bytes(string name)
+    public void Encrypts_every_packet_to_the_same_bytes(string name)
     {
         var trace = TraceFile.Get(name);
         using var keyring = new TraceKeyring(trace);
@@ -128,10 +128,10 @@ public sealed class TracePacketTests
                 for (var i = position++ % step; i < packet.Size; i += step)
                 {
                     Assert.False(
-                        Opens(keys, datagram, packet, i * 8 + (i + position) % 8),
+                        Decrypts(keys, datagram, packet, i * 8 + (i + position) % 8),
                         $"datagram {datagram.N}, packet at {packet.At}, byte {i}");
                 }
-                Assert.True(Opens(keys, datagram, packet, flippedBit: -1));
+                Assert.True(Decrypts(keys, datagram, packet, flippedBit: -1));
             }
         }
     }
@@ -153,7 +153,7 @@ public sealed class TracePacketTests
         keys.Dispose();
     }
 
-    private static bool Opens(PacketKeys keys, TraceDatagram datagram, TracePacket packet, int flippedBit)
+    private static bool Decrypts(PacketKeys keys, TraceDatagram datagram, TracePacket packet, int flippedBit)
     {
         var bytes = datagram.Bytes.AsSpan(packet.At, packet.Size).ToArray();
         if (flippedBit >= 0)

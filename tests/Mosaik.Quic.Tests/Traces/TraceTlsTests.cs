@@ -81,7 +81,7 @@ public sealed class TraceTlsTests
 
     [Theory]
     [MemberData(nameof(Traces))]
-    public void Finished_follows_from_the_handshake_traffic_secrets(string name)
+    public void Finished_is_derived_from_the_handshake_traffic_secrets(string name)
     {
         var trace = TraceFile.Get(name);
         using var schedule = new TlsKeySchedule(trace.Suite);
@@ -123,7 +123,7 @@ public sealed class TraceTlsTests
 
     [Theory]
     [MemberData(nameof(Deterministic))]
-    public void Every_secret_follows_from_the_key_exchange(string name)
+    public void Every_secret_is_derived_from_the_key_exchange(string name)
     {
         var trace = TraceFile.Get(name);
         var fixedInputs = trace.Deterministic!;

@@ -32,7 +32,7 @@ public sealed class TraceTransportParameterTests
 
     [Theory]
     [MemberData(nameof(Deterministic))]
-    public void The_profile_side_encodes_to_the_recorded_bytes(string name)
+    public void The_deterministic_side_encodes_to_the_recorded_bytes(string name)
     {
         var trace = TraceFile.Get(name);
         // The theory data contains only deterministic traces.

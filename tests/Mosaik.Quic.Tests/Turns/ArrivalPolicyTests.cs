@@ -10,8 +10,8 @@ public sealed class ArrivalPolicyTests
     [InlineData(159, 49, true)]
     [InlineData(160, 0, false)]
     [InlineData(1, 50, false)]
-    public void A_drain_ends_after_many_datagrams_or_some_time(int datagrams, int elapsed, bool goesOn) =>
-        Assert.Equal(goesOn, ArrivalPolicy.ShouldKeepDraining(datagrams, TimeSpan.FromMicroseconds(elapsed)));
+    public void A_drain_ends_after_many_datagrams_or_some_time(int datagrams, int elapsed, bool continues) =>
+        Assert.Equal(continues, ArrivalPolicy.ShouldKeepDraining(datagrams, TimeSpan.FromMicroseconds(elapsed)));
 
     [Theory]
     // A fast reader leaves the cooldown unchanged.
@@ -22,12 +22,12 @@ public sealed class ArrivalPolicyTests
     [InlineData(500, 1000, 20_500)]
     // The run time is capped, because a blocked receive thread is replaced.
     [InlineData(0, 3_000_000, 200_000)]
-    public void Slow_readers_are_followed_by_a_rest(int owed, int run, int expected) => Assert.Equal(
+    public void Slow_readers_cause_a_cooldown(int cooldown, int run, int expected) => Assert.Equal(
         TimeSpan.FromMicroseconds(expected),
-        ArrivalPolicy.CooldownAfter(TimeSpan.FromMicroseconds(owed), TimeSpan.FromMicroseconds(run)));
+        ArrivalPolicy.CooldownAfter(TimeSpan.FromMicroseconds(cooldown), TimeSpan.FromMicroseconds(run)));
 
     [Fact]
-    public void One_that_lost_the_processor_for_a_moment_is_forgiven_and_two_are_not()
+    public void One_slow_reader_is_tolerated_and_two_disable_inlining()
     {
         var longest = TimeSpan.FromSeconds(1);
         var once = ArrivalPolicy.CooldownAfter(TimeSpan.Zero, longest);

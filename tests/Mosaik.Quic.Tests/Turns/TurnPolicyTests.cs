@@ -8,11 +8,11 @@ public sealed class TurnPolicyTests
     /// <summary>Checks how a write is sent, given the previous write and the pending readers.</summary>
     /// <param name="now">The time of the write.</param>
     /// <param name="lastWrite">The time of the previous write.</param>
-    /// <param name="lastTold">When a reader was last notified of received data.</param>
+    /// <param name="lastNotified">When a reader was last notified of received data.</param>
     /// <param name="pendingReaders">The number of readers that were notified and have not resumed.</param>
     /// <param name="length">The number of bytes written.</param>
     /// <param name="hasWork">Whether there is anything to send.</param>
-    /// <param name="expectedDeparture">The name of the expected send action.</param>
+    /// <param name="expectedAction">The name of the expected send action.</param>
     [Theory]
     // A small write after an idle gap is sent inline.
     [InlineData(1000, 900, 0, 0, 64, true, nameof(SendAction.SendInline))]
@@ -32,13 +32,13 @@ public sealed class TurnPolicyTests
     // There is nothing to send: the window is full, or the connection is closed.
     [InlineData(1000, 900, 0, 0, 64, false, nameof(SendAction.None))]
     [InlineData(1000, 900, 0, 0, 9000, false, nameof(SendAction.None))]
-    public void After_a_write(
-        int now, int lastWrite, int lastTold, int pendingReaders, int length, bool hasWork, string expectedDeparture)
+    public void A_write_is_sent_inline_or_scheduled(
+        int now, int lastWrite, int lastNotified, int pendingReaders, int length, bool hasWork, string expectedAction)
     {
-        var policy = new TurnPolicy();
+        var policy = new SendSchedulingPolicy();
         policy.AfterWrite(At(lastWrite), 1, 0, hasWork: false);
-        policy.OnReaderNotified(At(lastTold));
-        Assert.Equal(expectedDeparture, policy.AfterWrite(At(now), length, pendingReaders, hasWork).ToString());
+        policy.OnReaderNotified(At(lastNotified));
+        Assert.Equal(expectedAction, policy.AfterWrite(At(now), length, pendingReaders, hasWork).ToString());
     }
 
     /// <summary>Each write takes 20 µs, as a system call does on some platforms.</summary>
@@ -46,59 +46,59 @@ public sealed class TurnPolicyTests
     [InlineData(1, 8)]
     [InlineData(5, 8)]
     [InlineData(6, 100)]
-    public void The_time_that_a_writer_spends_sending_is_no_lull(int pause, int sentAtOnce)
+    public void Time_spent_sending_does_not_count_as_idle(int pause, int sentInline)
     {
-        var (policy, now) = (new TurnPolicy(), 1000);
-        var departures = Enumerable.Range(0, 100).Select(_ => Write(pause)).ToArray();
-        Assert.Equal([.. Enumerable.Repeat(SendAction.SendInline, sentAtOnce), .. Enumerable.Repeat(SendAction.Schedule, 100 - sentAtOnce)], departures);
+        var (policy, now) = (new SendSchedulingPolicy(), 1000);
+        var actions = Enumerable.Range(0, 100).Select(_ => Write(pause)).ToArray();
+        Assert.Equal([.. Enumerable.Repeat(SendAction.SendInline, sentInline), .. Enumerable.Repeat(SendAction.Schedule, 100 - sentInline)], actions);
         Assert.Equal(SendAction.SendInline, Write(after: 6));
 
         SendAction Write(int after)
         {
-            var departure = policy.AfterWrite(At(now += after), 64, 0, hasWork: true);
+            var action = policy.AfterWrite(At(now += after), 64, 0, hasWork: true);
             policy.OnWriteFinished(At(now += 20));
-            return departure;
+            return action;
         }
     }
 
     [Fact]
-    public void The_last_one_of_many_who_answer_sends_for_all()
+    public void The_last_pending_reader_sends_all_responses()
     {
-        var policy = new TurnPolicy();
+        var policy = new SendSchedulingPolicy();
         policy.OnReaderNotified(At(1000));
-        var departures = new List<SendAction>();
+        var actions = new List<SendAction>();
         for (var left = 7; left >= 0; left--)
-            departures.Add(policy.AfterWrite(At(1100 - (10 * left)), 64, left, hasWork: true));
-        Assert.Equal([.. Enumerable.Repeat(SendAction.Schedule, 7), SendAction.SendInline], departures);
+            actions.Add(policy.AfterWrite(At(1100 - (10 * left)), 64, left, hasWork: true));
+        Assert.Equal([.. Enumerable.Repeat(SendAction.Schedule, 7), SendAction.SendInline], actions);
     }
 
     [Theory]
     [InlineData(false, false, nameof(SendAction.None))]
     [InlineData(false, true, nameof(SendAction.Schedule))]
     [InlineData(true, true, nameof(SendAction.None))]
-    public void After_a_read_credit_waits_for_a_turn_that_was_coming(bool wasTurnComing, bool hasWork, string expected) =>
-        Assert.Equal(expected, TurnPolicy.AfterRead(wasTurnComing, hasWork).ToString());
+    public void Credit_from_a_read_uses_an_already_pending_turn(bool wasTurnPending, bool hasWork, string expected) =>
+        Assert.Equal(expected, SendSchedulingPolicy.AfterRead(wasTurnPending, hasWork).ToString());
 
     [Theory]
     [InlineData(false, nameof(SendAction.None))]
     [InlineData(true, nameof(SendAction.Schedule))]
-    public void After_anything_else(bool hasWork, string expected) => Assert.Equal(expected, TurnPolicy.AfterOther(hasWork).ToString());
+    public void Other_operations_schedule_a_turn_if_there_is_work(bool hasWork, string expected) => Assert.Equal(expected, SendSchedulingPolicy.AfterOther(hasWork).ToString());
 
     [Theory]
     [InlineData(64, true), InlineData(4096, true), InlineData(4097, false)]
-    public void Who_writes_little_waits_for_a_short_turn(int length, bool expected) =>
-        Assert.Equal(expected, TurnPolicy.ShouldSpinToWrite(length));
+    public void Only_small_writes_spin_for_the_lock(int length, bool expected) =>
+        Assert.Equal(expected, SendSchedulingPolicy.ShouldSpinToWrite(length));
 
     [Theory]
     [InlineData(0, false), InlineData(3, false), InlineData(4, true)]
-    public void A_turn_on_the_scheduler_lets_many_go_first(int pendingReaders, bool goesBehind) =>
-        Assert.Equal(goesBehind, TurnPolicy.ShouldQueueAfterReaders(pendingReaders));
+    public void A_turn_is_queued_after_four_or_more_pending_readers(int pendingReaders, bool queuesAfterReaders) =>
+        Assert.Equal(queuesAfterReaders, SendSchedulingPolicy.ShouldQueueAfterReaders(pendingReaders));
 
     [Fact]
-    public void A_guest_does_less_than_a_host()
+    public void An_application_thread_has_a_smaller_budget_than_a_driver_thread()
     {
-        var (guest, host) = (TurnBudget.ApplicationThread, TurnBudget.DriverThread);
-        Assert.True(guest.Time < host.Time && guest.Batches < host.Batches && guest.Passes < host.Passes);
+        var (application, driver) = (EventLoopBudget.ApplicationThread, EventLoopBudget.DriverThread);
+        Assert.True(application.Time < driver.Time && application.Batches < driver.Batches && application.Passes < driver.Passes);
     }
 
     private static TimeSpan At(int microseconds) => TimeSpan.FromMicroseconds(microseconds);

@@ -41,7 +41,7 @@ public sealed class ConnectionIdTests
             && new ConnectionId(left).GetHashCode() == new ConnectionId((byte[])left.Clone()).GetHashCode());
 
     [Fact]
-    public void Eight_bytes_are_a_number()
+    public void An_eight_byte_id_converts_to_and_from_UInt64()
     {
         var id = new ConnectionId(Convert.FromHexString("c1c2c3c4c5c6c7c8"));
         Assert.Equal(0xc1c2c3c4c5c6c7c8, id.AsUInt64);

@@ -20,7 +20,7 @@ public sealed class ExtensionFrameTests
     [InlineData(ExtensionFrames.AddAddress, "203.0.113.20:4002", "803d7f9001cb0071140fa2")]
     [InlineData(ExtensionFrames.ReachOut, "203.0.113.10:4001", "803d7f9201cb00710a0fa1")]
     [InlineData(ExtensionFrames.ObservedAddress, "[2001:db8::1]:443", "809f81a70120010db800000000000000000000000101bb")]
-    public void Addresses_have_these_bytes(ulong type, string address, string hex)
+    public void Address_frames_have_the_expected_encoding(ulong type, string address, string hex)
     {
         var bytes = Forge.Frames((ref writer) => writer.TryWriteAddress(type, 1, IPEndPoint.Parse(address)));
         Assert.Equal(hex, Convert.ToHexStringLower(bytes));
@@ -30,7 +30,7 @@ public sealed class ExtensionFrameTests
     }
 
     [Fact]
-    public void Frames_of_other_paths_than_the_first_have_its_id_in_front()
+    public void Frames_for_additional_paths_start_with_the_path_id()
     {
         Assert.Equal("3e0205000001", Hex(static (ref writer) => writer.TryWriteAck([new PacketNumberRange(4, 5)], 0, path: 2)));
         Assert.Equal("3f02050000010a0000", Hex(static (ref writer) => writer.TryWriteAck([new PacketNumberRange(4, 5)], 0, new EcnCounts(10, 0, 0), 2)));
@@ -39,7 +39,7 @@ public sealed class ExtensionFrameTests
     }
 
     [Fact]
-    public void The_parameters_have_these_bytes()
+    public void Transport_parameters_have_the_expected_encoding()
     {
         var parameters = new TransportParameters { InitialMaxPathId = 7, AddressDiscovery = AddressDiscoveryRole.Requester, MaxPeerAddresses = 200 };
         Assert.Equal("3e0107" + "c00000009f81a1760101" + "c0003d7f9112040101c8", Convert.ToHexStringLower(parameters.Encode()));
@@ -52,7 +52,7 @@ public sealed class ExtensionFrameTests
     public void Wrong_parameters_are_refused(string hex) => Assert.Null(TransportParameters.TryParse(Convert.FromHexString(hex), out _));
 
     [Fact]
-    public void A_frame_is_read_only_whole_where_it_was_agreed_on_and_in_the_last_kind_of_packet()
+    public void An_extension_frame_must_be_complete_negotiated_and_in_a_one_rtt_packet()
     {
         foreach (var bytes in Samples.Select(Convert.FromHexString))
         {
@@ -65,7 +65,7 @@ public sealed class ExtensionFrameTests
     }
 
     [Fact]
-    public void Changed_frames_are_read_or_refused_and_never_throw()
+    public void Mutated_frames_never_throw()
     {
         var (random, refused) = (new Random(38), 0);
         var whole = Convert.FromHexString(string.Concat(Samples));

@@ -149,7 +149,7 @@ public sealed class PacketHeaderTests
     }
 
     [Fact]
-    public void Tells_when_a_packet_is_too_short_for_its_sample()
+    public void Detects_a_packet_that_is_too_short_for_its_sample()
     {
         byte[] packet = [0x40, .. new byte[8], .. new byte[20]];
         Assert.True(PacketHeader.TryParse(packet, 0, out var parsed) && parsed.HasSample);

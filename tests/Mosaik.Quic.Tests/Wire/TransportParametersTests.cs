@@ -59,7 +59,7 @@ public sealed class TransportParametersTests
 
     [Theory]
     [MemberData(nameof(Traces))]
-    public void Encodes_again_to_the_same_bytes_for_the_profile_side(string name)
+    public void Re_encodes_the_deterministic_side_to_the_same_bytes(string name)
     {
         var trace = TraceFile.Get(name);
         if (trace.Deterministic is not { } profile)

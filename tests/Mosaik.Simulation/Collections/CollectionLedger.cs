@@ -14,14 +14,14 @@ namespace Mosaik.Simulation.Collections;
 internal sealed class CollectionLedger(CollectionsWorld world)
 {
     private readonly List<Write> _writes = [];
-    private readonly SortedDictionary<ulong, Sight> _sights = [];
+    private readonly SortedDictionary<ulong, Observation> _observations = [];
     private long _clock;
 
     /// <summary>Writes that were acknowledged.</summary>
     public int Acknowledged { get; private set; }
 
     /// <summary>Writes whose effect was checked.</summary>
-    public int Judged { get; private set; }
+    public int CheckedWrites { get; private set; }
 
     /// <summary>Whether the members' histories cannot diverge.</summary>
     public bool HasOneHistory { get; private set; } = world.Plan.IsMajority;
@@ -33,7 +33,7 @@ internal sealed class CollectionLedger(CollectionsWorld world)
             return;
         HasOneHistory = true;
         _writes.Clear();
-        See(any);
+        Observe(any);
     }
 
     /// <summary>Records that a write is about to be submitted.</summary>
@@ -53,42 +53,42 @@ internal sealed class CollectionLedger(CollectionsWorld world)
         world.Record(node.Index, "wrote", (long)revision.Value);
         if (HasOneHistory && handle.Revision < revision)
             world.Fail("own-write", $"{node} does not show its {write}");
-        See(node);
+        Observe(node);
     }
 
     /// <summary>Records and checks a member's current state.</summary>
-    public void See(CollectionNode node)
+    public void Observe(CollectionNode node)
     {
         if (!HasOneHistory || !node.IsRunning || node.Handle is not { } handle || handle.State is not { Revision: > 0 } state || state == node.LastSeen)
             return;
         if (node.LastSeen is { } last && state.Revision <= last.Revision)
             world.Fail("commits-stay", $"{node} showed revision {last.Revision} before");
         node.LastSeen = state;
-        if (!_sights.TryGetValue(state.Revision, out var first))
-            _sights.Add(state.Revision, new Sight(node.ToString(), state, world.Plan.Subject.See(handle)));
+        if (!_observations.TryGetValue(state.Revision, out var first))
+            _observations.Add(state.Revision, new Observation(node.ToString(), state, world.Plan.Subject.Capture(handle)));
         else if (!first.IsSame(state))
-            world.Fail("one-state", $"{node} and {first.By} differ: {world.Plan.Subject.See(handle)()} and {first.Content()}");
+            world.Fail("one-state", $"{node} and {first.Member} differ: {world.Plan.Subject.Capture(handle)()} and {first.Content()}");
     }
 
     /// <summary>Checks that the writes explain every observed state.</summary>
-    public void Judge()
+    public void Check()
     {
         Write[] placed = [.. _writes.Where(static w => w.Revision is not null).OrderBy(static w => w.Revision)];
-        JudgeOrder(placed);
+        CheckOrder(placed);
         var (revision, content) = (0UL, new Content());
         if (!world.Plan.IsMajority)
-            (revision, content) = (_sights.First().Key, _sights.First().Value.Content());
+            (revision, content) = (_observations.First().Key, _observations.First().Value.Content());
         var open = _writes.Where(static w => w.Revision is null && !w.IsRefused).ToList();
-        foreach ((var next, var sight) in _sights)
+        foreach ((var next, var observation) in _observations)
         {
             if (next <= revision)
                 continue;
-            var seen = sight.Content();
+            var seen = observation.Content();
             Write[] between = [.. placed.SkipWhile(w => w.Revision <= revision).TakeWhile(w => w.Revision <= next)];
             if (!IsExplained(content, between, revision, next, seen, open))
             {
                 world.Fail(
-                    "state-is-log", $"{sight.By} shows {seen} at revision {next}. It was {content} at {revision}, and "
+                    "state-is-log", $"{observation.Member} shows {seen} at revision {next}. It was {content} at {revision}, and "
                     + (between.Length == 0 ? "nothing" : string.Join(", ", between.AsEnumerable())) + " was written");
             }
 
@@ -97,7 +97,7 @@ internal sealed class CollectionLedger(CollectionsWorld world)
     }
 
     /// <summary>A write that started after another had completed must have a higher revision.</summary>
-    private void JudgeOrder(Write[] placed)
+    private void CheckOrder(Write[] placed)
     {
         Write? earliest = null;
         for (var i = placed.Length - 1; i >= 0; i--)
@@ -120,7 +120,7 @@ internal sealed class CollectionLedger(CollectionsWorld world)
     {
         if (Replay(before, writes).IsEqual(after))
         {
-            Judged += writes.Length;
+            CheckedWrites += writes.Length;
             return true;
         }
 
@@ -133,7 +133,7 @@ internal sealed class CollectionLedger(CollectionsWorld world)
                 if (Replay(before, [.. writes.Append(candidate).OrderBy(static w => w.Revision)]).IsEqual(after))
                 {
                     open.Remove(candidate);
-                    Judged += writes.Length;
+                    CheckedWrites += writes.Length;
                     return true;
                 }
 

@@ -18,7 +18,7 @@ internal sealed class CollectionNode
     private SecretKey _key;
     private TransportTap? _tap;
     private Task _writing = Task.CompletedTask;
-    private int _lives;
+    private int _openCount;
 
     public CollectionNode(CollectionsWorld world, int index, MemberRole role)
     {
@@ -63,7 +63,7 @@ internal sealed class CollectionNode
     public async Task StartAsync(bool hasNewKey = false)
     {
         if (hasNewKey)
-            _key = SecretKey.FromText($"node {Index} {_lives}");
+            _key = SecretKey.FromText($"node {Index} {_openCount}");
         Network = await _world.StartNodeAsync($"n{Index}", new NetworkOptions
         {
             SecretKey = _key,
@@ -73,7 +73,7 @@ internal sealed class CollectionNode
             Disk = _disk?.Mount(isEmpty: hasNewKey, Processor.Clock) ?? new(),
             TransportFactory = options => _tap = new TransportTap(_world.Transports.CreateTransport(options)),
         }, []);
-        _world.Record(Index, "starts", _lives);
+        _world.Record(Index, "starts", _openCount);
     }
 
     /// <summary>Opens the collection, and starts a writer unless the node is a reader.</summary>
@@ -81,12 +81,12 @@ internal sealed class CollectionNode
     {
         if (Network is not { } network || Handle is not null)
             return;
-        _world.Record(Index, "opens", _lives++);
+        _world.Record(Index, "opens", _openCount++);
         Handle = _world.Plan.Subject.Open(network.Collections, _world.Plan.OptionsOf(Index, Role), Role != MemberRole.Reader);
         (IsRunning, LastSeen) = (true, null);
         if (Role != MemberRole.Reader)
         {
-            Writer = new Writer(_world, this, Handle, _lives);
+            Writer = new Writer(_world, this, Handle, _openCount);
             _writing = _world.Spawn($"the writer of n{Index}", Writer.RunAsync);
         }
     }
@@ -97,7 +97,7 @@ internal sealed class CollectionNode
         IsRunning = false;
         if (Handle is not { } handle)
             return;
-        _world.Record(Index, "closes", _lives);
+        _world.Record(Index, "closes", _openCount);
         await _world.ExpectAsync(handle.DisposeAsync().AsTask(), 5, "RE-4", $"n{Index} leaves the collection");
         await EndAsync();
     }
@@ -109,7 +109,7 @@ internal sealed class CollectionNode
         if (Network is not { } network)
             return;
         Network = null;
-        _world.Record(Index, crash ? "crashes" : "stops", _lives);
+        _world.Record(Index, crash ? "crashes" : "stops", _openCount);
         if (crash)
         {
             _world.Transports.Crash(Host);

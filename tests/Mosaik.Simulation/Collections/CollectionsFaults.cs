@@ -17,7 +17,7 @@ internal sealed class CollectionsFaults(CollectionsWorld world)
         switch (fault.Kind)
         {
             case FaultKind.Partition or FaultKind.OneWay:
-                await _links.CutAsync(fault);
+                await _links.PartitionAsync(fault);
                 break;
             case FaultKind.LatencyTail:
                 await _links.SlowDownAsync(fault);
@@ -38,8 +38,8 @@ internal sealed class CollectionsFaults(CollectionsWorld world)
     }
 
     /// <summary>Isolates a node for a while.</summary>
-    public Task CutAsync(CollectionNode node, TimeSpan duration) =>
-        _links.CutAsync(new GroupFault(world.Now, FaultKind.Partition, node.Index, -1, duration));
+    public Task IsolateAsync(CollectionNode node, TimeSpan duration) =>
+        _links.PartitionAsync(new GroupFault(world.Now, FaultKind.Partition, node.Index, -1, duration));
 
     /// <summary>Repeatedly aborts a node's bonds with some other nodes.</summary>
     public async Task BreakAsync(CollectionNode node, GroupFault fault)
@@ -66,7 +66,7 @@ internal sealed class CollectionsFaults(CollectionsWorld world)
 
     private async Task InterruptAsync(CollectionNode node, GroupFault fault)
     {
-        var hadIt = node.Handle is not null;
+        var wasOpen = node.Handle is not null;
         switch (fault.Kind)
         {
             case FaultKind.Crash or FaultKind.Leave when TryLose(node):
@@ -74,10 +74,10 @@ internal sealed class CollectionsFaults(CollectionsWorld world)
                 await node.StopAsync(crash: fault.Kind == FaultKind.Crash);
                 await world.DelayAsync(fault.Duration);
                 await node.StartAsync(hasNewKey: fault.Others % 3 == 0 && !world.Plan.HasDisks);
-                if (hadIt)
+                if (wasOpen)
                     node.Open();
                 break;
-            case FaultKind.Withdrawal when hadIt && TryLose(node):
+            case FaultKind.Withdrawal when wasOpen && TryLose(node):
                 world.Faults.Count(fault.Kind);
                 await node.CloseAsync();
                 await world.DelayAsync(fault.Duration);

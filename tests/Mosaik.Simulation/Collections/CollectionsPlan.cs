@@ -18,7 +18,7 @@ internal sealed class CollectionsPlan
         FaultKind.ConnectionLost, FaultKind.Pause, FaultKind.LatencyTail,
     ];
 
-    private const int FoundingVoters = 4;
+    private const int BootstrapVoters = 4;
 
     private readonly SimulationRandom _random;
     private readonly SnapshotSyncOptions _sync;
@@ -67,7 +67,7 @@ internal sealed class CollectionsPlan
         Faults = kinds.Length == 0 ? [] : [.. Enumerable.Range(0, Below(7)).Select(_ => GroupFault.Draw(random, kinds, Nodes))];
         if (variant == CollectionsVariant.Founding)
         {
-            (Nodes, Voters) = (FoundingVoters, FoundingVoters);
+            (Nodes, Voters) = (BootstrapVoters, BootstrapVoters);
             Roles = [.. Enumerable.Repeat(MemberRole.Writer, Nodes)];
             JoinsAt = [.. Enumerable.Repeat(TimeSpan.Zero, Nodes)];
             Faults = [.. Enumerable.Range(0, 4 + Below(4)).Select(_ => DrawEarlyFault())];

@@ -11,12 +11,12 @@ internal sealed class CollectionsWorld : NodeWorld
 {
     private const double ConvergenceSeconds = 60;
     private const int FewestWrites = 10;
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly List<CollectionNode> _nodes;
     private readonly SimulationRandom _random;
     private CollectionsFaults? _faults;
-    private bool _isJudged;
+    private bool _isChecked;
 
     public CollectionsWorld(ulong seed, RunOptions options, CollectionsVariant variant)
         : base(seed, options)
@@ -37,14 +37,14 @@ internal sealed class CollectionsWorld : NodeWorld
     public IReadOnlyList<CollectionNode> Nodes => _nodes;
 
     /// <summary>Whether writers are paused, so that members can be compared.</summary>
-    public bool IsHeld { get; private set; }
+    public bool AreWritersPaused { get; private set; }
 
     private IEnumerable<CollectionNode> Members => _nodes.Where(static node => node.Handle is not null);
 
     /// <inheritdoc/>
     public override void OnError(string node, string message, Exception? exception)
     {
-        if (!NodeDisk.IsOfCrash(exception))
+        if (!NodeDisk.IsCausedByCrash(exception))
             base.OnError(node, message, exception);
     }
 
@@ -55,35 +55,35 @@ internal sealed class CollectionsWorld : NodeWorld
         Log(Plan.ToString());
         foreach (var node in _nodes)
             await node.StartAsync();
-        var meeting = Spawn("meeting", () => KeepInTouchAsync(Nodes.Count, i => Nodes[i].Network));
+        var meeting = Spawn("meeting", () => IntroducePeriodicallyAsync(Nodes.Count, i => Nodes[i].Network));
         var watch = Spawn("watch", WatchAsync);
         Task[] joining = [.. _nodes.Select(node => Spawn("joining", () => JoinAsync(node)))];
         _faults = new CollectionsFaults(this);
-        Task[] troubles = [.. Plan.Faults.Select(fault => Spawn(fault.ToString(), () => _faults.RunAsync(fault)))];
-        await Task.WhenAll([.. troubles, .. joining]);
+        Task[] faults = [.. Plan.Faults.Select(fault => Spawn(fault.ToString(), () => _faults.RunAsync(fault)))];
+        await Task.WhenAll([.. faults, .. joining]);
         await DelayAsync(Plan.FaultsEnd - Now);
         Transports.Links.Heal();
         Transports.Links.Default = Links(Plan.MaxLatency, 0);
         IsQuiet = true;
         Record(0, "quiet");
 
-        await BecomeEqualAsync();
+        await ConvergeAsync();
         Ledger.BeginHistory(Members.First());
-        IsHeld = false;
+        AreWritersPaused = false;
         var before = Ledger.Acknowledged;
-        await ReceiveLateMembersAsync();
+        await AddNewMembersAsync();
         await UntilAsync(
             () => Ledger.Acknowledged >= before + (2 * FewestWrites), ConvergenceSeconds, "progress", "writers write");
-        await BecomeEqualAsync();
-        Ledger.Judge();
+        await ConvergeAsync();
+        Ledger.Check();
         Record(0, "acknowledged", Ledger.Acknowledged);
-        Record(0, "judged", Ledger.Judged);
-        if (Ledger.Judged < FewestWrites)
-            Fail("too-quiet", $"of {Ledger.Acknowledged} writes {Ledger.Judged} were judged");
+        Record(0, "judged", Ledger.CheckedWrites);
+        if (Ledger.CheckedWrites < FewestWrites)
+            Fail("too-quiet", $"of {Ledger.Acknowledged} writes {Ledger.CheckedWrites} were judged");
 
         IsStopping = true;
         await ExpectAsync(meeting, 20, "RE-4", "the last sync has ended");
-        _isJudged = true;
+        _isChecked = true;
         await watch;
         foreach (var node in _nodes)
             await node.StopAsync();
@@ -91,9 +91,9 @@ internal sealed class CollectionsWorld : NodeWorld
     }
 
     /// <summary>Pauses the writers, and waits until all members are online and have the same state.</summary>
-    private async Task BecomeEqualAsync()
+    private async Task ConvergeAsync()
     {
-        IsHeld = true;
+        AreWritersPaused = true;
         var since = TimeSpan.MaxValue;
         await UntilAsync(
             () =>
@@ -107,18 +107,18 @@ internal sealed class CollectionsWorld : NodeWorld
     private bool AreEqual()
     {
         CollectionNode[] members = [.. Members];
-        var first = new Sight("", members[0].Handle!.State, Plan.Subject.See(members[0].Handle!)); // members have a handle
+        var first = new Observation("", members[0].Handle!.State, Plan.Subject.Capture(members[0].Handle!)); // members have a handle
         return Array.TrueForAll(members, m => m.Handle!.When.Online().IsMet && !m.IsMerging && m.Handle.State.Revision == first.State.Revision) // as above
             && Array.TrueForAll(members, m => first.IsSame(m.Handle!.State)); // as above
     }
 
     /// <summary>Adds new nodes, which must catch up while writes continue and other nodes fail.</summary>
-    private async Task ReceiveLateMembersAsync()
+    private async Task AddNewMembersAsync()
     {
         var mayLead = !Plan.IsMajority && Plan.Roles.All(static r => r == MemberRole.Writer);
         CollectionNode[] early = [.. _nodes];
         var revision = Members.First().Handle!.State.Revision; // members have a handle
-        _ = Spawn("large writes", WriteMuchAsync);
+        _ = Spawn("large writes", WriteLargeBatchesAsync);
         for (var i = 1 + _random.NextBelow(2); i > 0; i--)
         {
             var late = new CollectionNode(this, _nodes.Count, mayLead ? MemberRole.Writer : MemberRole.Reader);
@@ -140,12 +140,12 @@ internal sealed class CollectionsWorld : NodeWorld
     }
 
     /// <summary>Writes more than some members can buffer while they catch up.</summary>
-    private async Task WriteMuchAsync()
+    private async Task WriteLargeBatchesAsync()
     {
         var writer = _nodes.First(static n => n.Writer is not null).Writer!; // by the condition
         for (var i = _random.NextBelow(6); i > 0; i--)
         {
-            await writer.WriteMuchAsync();
+            await writer.WriteLargeBatchAsync();
             await DelayAsync(Plan.MaxLatency * 2);
         }
     }
@@ -161,7 +161,7 @@ internal sealed class CollectionsWorld : NodeWorld
                 break;
             case 1 when Plan.Budget > 0 && _faults!.TryLose(early[0]): // as above
                 // One voter misses writes during a partition, and then another voter that has them crashes.
-                await _faults.CutAsync(early[1], TimeSpan.FromSeconds(7));
+                await _faults.IsolateAsync(early[1], TimeSpan.FromSeconds(7));
                 await early[0].StopAsync(crash: true);
                 break;
             default:
@@ -175,17 +175,17 @@ internal sealed class CollectionsWorld : NodeWorld
     {
         await DelayAsync(Plan.JoinsAt[node.Index]);
         while (node.Network is null || node.IsBusy)
-            await DelayAsync(LookInterval);
+            await DelayAsync(PollInterval);
         node.Open();
     }
 
     private async Task WatchAsync()
     {
-        while (!_isJudged)
+        while (!_isChecked)
         {
-            await DelayAsync(LookInterval);
+            await DelayAsync(PollInterval);
             foreach (var node in _nodes.ToArray())
-                Ledger.See(node);
+                Ledger.Observe(node);
         }
     }
 }

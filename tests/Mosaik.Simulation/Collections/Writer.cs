@@ -7,27 +7,27 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Collections;
 
 /// <summary>Issues sequential and concurrent writes through one handle, until the handle closes or the run stops.</summary>
-internal sealed class Writer(CollectionsWorld world, CollectionNode node, CollectionReader handle, int life)
+internal sealed class Writer(CollectionsWorld world, CollectionNode node, CollectionReader handle, int openCount)
 {
-    private const int MostAtOnce = 4;
-    private const int FillAtOnce = 500;
+    private const int MaxExtraWrites = 4;
+    private const int FillBatchSize = 500;
 
     /// <summary>No partition, pause or election lasts longer than this.</summary>
     private const double LongestWriteSeconds = 60;
 
-    private readonly SimulationRandom _random = world.RandomOf($"writer/{node.Index}/{life}");
+    private readonly SimulationRandom _random = world.RandomOf($"writer/{node.Index}/{openCount}");
 
     public async Task RunAsync()
     {
-        if (node.Index == 0 && life == 1)
+        if (node.Index == 0 && openCount == 1)
             await FillAsync();
         while (!world.IsStopping && node.IsRunning)
         {
-            var kind = world.IsHeld ? 0 : _random.NextBelow(10);
-            if (!world.IsHeld)
+            var kind = world.AreWritersPaused ? 0 : _random.NextBelow(10);
+            if (!world.AreWritersPaused)
                 await (kind switch
                 {
-                    0 => Task.WhenAll(Enumerable.Range(0, 2 + _random.NextBelow(MostAtOnce)).Select(_ => DrawAsync())),
+                    0 => Task.WhenAll(Enumerable.Range(0, 2 + _random.NextBelow(MaxExtraWrites)).Select(_ => DrawAsync())),
                     1 => DrawAndCancelAsync(),
                     _ => DrawAsync(),
                 });
@@ -36,9 +36,9 @@ internal sealed class Writer(CollectionsWorld world, CollectionNode node, Collec
     }
 
     /// <summary>Makes one write that is larger than what members may buffer.</summary>
-    public async Task WriteMuchAsync()
+    public async Task WriteLargeBatchAsync()
     {
-        if (world.Plan.Subject.Fill(handle, 0, FillAtOnce) is { } write)
+        if (world.Plan.Subject.Fill(handle, 0, FillBatchSize) is { } write)
             await WriteAsync(write);
     }
 
@@ -53,9 +53,9 @@ internal sealed class Writer(CollectionsWorld world, CollectionNode node, Collec
             return;
         }
 
-        for (var at = 0; at < world.Plan.Size && node.IsRunning; at += FillAtOnce)
+        for (var at = 0; at < world.Plan.Size && node.IsRunning; at += FillBatchSize)
         {
-            if (world.Plan.Subject.Fill(handle, at, Math.Min(FillAtOnce, world.Plan.Size - at)) is { } write)
+            if (world.Plan.Subject.Fill(handle, at, Math.Min(FillBatchSize, world.Plan.Size - at)) is { } write)
                 await WriteAsync(write);
         }
     }

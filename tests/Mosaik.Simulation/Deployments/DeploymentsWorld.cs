@@ -51,7 +51,7 @@ internal sealed partial class DeploymentsWorld : NodeWorld
 
     public override void OnError(string node, string message, Exception? exception)
     {
-        var isPlanned = NodeDisk.IsOfCrash(exception)
+        var isPlanned = NodeDisk.IsCausedByCrash(exception)
             || (node == _fullDisk?.Name && exception is StorageException { Problem: StorageProblem.Full })
             || Cluster.Pods.Concat(Cluster.Deleting).Any(pod => pod.IsMisconfigured && pod.Name == node && exception is null);
         if (!isPlanned)

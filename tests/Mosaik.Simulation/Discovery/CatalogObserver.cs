@@ -7,7 +7,7 @@ namespace Mosaik.Simulation.Discovery;
 /// Checks each discovery event of one process against the history of all nodes: versions only increase (DI-3), equal versions have equal
 /// content (DI-4), departed runs do not reappear (DI-2), and the events match the catalog (DI-6).
 /// </summary>
-internal sealed class CatalogObserver(SimulatedNode node, WorldFacts facts, DiscoveryPlan plan, EventLog log)
+internal sealed class CatalogObserver(SimulatedNode node, DiscoveryOracle facts, DiscoveryPlan plan, EventLog log)
 {
     private readonly Dictionary<PeerId, PeerVersion> _last = [];
     private readonly SortedSet<PeerId> _known = [];
@@ -42,7 +42,7 @@ internal sealed class CatalogObserver(SimulatedNode node, WorldFacts facts, Disc
         log.Record(node.Index, "discovered", (ulong)facts.IndexOf(e.Entry.Id), e.Signed!.Digest.AsSpan()); // nothing is unsigned here
         if (!_known.Add(e.Entry.Id))
             facts.Fail("DI-6", $"n{node.Index} discovers n{facts.IndexOf(e.Entry.Id)} a second time");
-        Judge(e.Signed);
+        CheckEntry(e.Signed);
     }
 
     private void OnUpdated(DiscoveryEvent.PeerUpdated e)
@@ -52,7 +52,7 @@ internal sealed class CatalogObserver(SimulatedNode node, WorldFacts facts, Disc
             facts.Fail("DI-6", $"n{node.Index} hears of a change of n{facts.IndexOf(e.Entry.Id)}, which it has not discovered");
         if (!e.ContentChanged && _last.TryGetValue(e.Entry.Id, out var last) && last.Start == e.Signed.Version.Start)
             facts.NoteKeepAlive(e.Signed.Version.Update - last.Update);
-        Judge(e.Signed);
+        CheckEntry(e.Signed);
     }
 
     private void OnDeparted(PeerId id)
@@ -60,7 +60,7 @@ internal sealed class CatalogObserver(SimulatedNode node, WorldFacts facts, Disc
         log.Record(node.Index, "departed", (ulong)facts.IndexOf(id));
         if (!_known.Remove(id))
             facts.Fail("DI-6", $"n{node.Index} hears of the departure of n{facts.IndexOf(id)}, which it does not know");
-        facts.JudgeDeparture(node, id, _last.GetValueOrDefault(id));
+        facts.CheckDeparture(node, id, _last.GetValueOrDefault(id));
         // An older version may reappear in three cases. Once an entry expires, the live run is accepted even if its start time is earlier.
         // An observer with a wrong clock expires a valid entry and receives it again. Plain (Rust-like) nodes do not record departures, so
         // they gossip removed entries back.
@@ -68,7 +68,7 @@ internal sealed class CatalogObserver(SimulatedNode node, WorldFacts facts, Disc
             _last.Remove(id);
     }
 
-    private void Judge(SignedPeerEntry entry)
+    private void CheckEntry(SignedPeerEntry entry)
     {
         if (_last.TryGetValue(entry.Id, out var last) && !entry.Version.IsNewerThan(last))
         {
@@ -76,6 +76,6 @@ internal sealed class CatalogObserver(SimulatedNode node, WorldFacts facts, Disc
                 "DI-3", $"n{node.Index} replaced version {last} of n{facts.IndexOf(entry.Id)} by {entry.Version}, which is not newer");
         }
         _last[entry.Id] = entry.Version;
-        facts.JudgeEntry(node, entry);
+        facts.CheckEntry(node, entry);
     }
 }

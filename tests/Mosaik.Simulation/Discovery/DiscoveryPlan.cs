@@ -39,7 +39,7 @@ internal sealed class DiscoveryPlan
     /// <summary>Increment this when a change makes the same seed produce a different run.</summary>
     public const int Version = 5;
 
-    private const int LargestWithFaults = 100;
+    private const int MaxNodesWithFaults = 100;
 
     // An unanswered dial times out after 10 s. Within the first 10 s, the retry delay is up to 8 s plus 20%.
     private static readonly TimeSpan LongestRetry = TimeSpan.FromSeconds(20);
@@ -51,7 +51,7 @@ internal sealed class DiscoveryPlan
     {
         IsMixed = isMixed;
         NodeCount = nodes ?? 3 + random.NextBelow(14);
-        HasFaults = NodeCount <= LargestWithFaults;
+        HasFaults = NodeCount <= MaxNodesWithFaults;
         Starts = Pick<StartPattern>(random);
         Bootstraps = Pick<BootstrapPattern>(random);
         // Keep-alives start after 7.5 s, and with a thousand nodes each round costs a million messages.
@@ -111,7 +111,7 @@ internal sealed class DiscoveryPlan
     /// The extra time allowed in a mixed network, where a lost update may be recovered only at a plain node's next announcement, or when
     /// that announcement is overdue.
     /// </summary>
-    public TimeSpan Patience => IsMixed ? LongestPlainInterval + TimeSpan.FromSeconds(10) : TimeSpan.Zero;
+    public TimeSpan MixedNetworkSlack => IsMixed ? LongestPlainInterval + TimeSpan.FromSeconds(10) : TimeSpan.Zero;
 
     /// <summary>The longest interval between two announcements of a Rust node.</summary>
     public static TimeSpan LongestPlainInterval { get; } = TimeSpan.FromSeconds(67.5);

@@ -6,22 +6,22 @@ namespace Mosaik.Simulation.Discovery;
 // Measurements and checks for the fault-free phases.
 internal sealed partial class DiscoveryWorld
 {
-    private static readonly TimeSpan Settling = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan OneChangeBound = TimeSpan.FromSeconds(2);
 
     private (TimeSpan At, long Messages, long Bytes) _trafficMark;
 
     /// <summary>Waits until the entries of stopped nodes must have expired, then checks that no catalog lists them.</summary>
-    private async Task ForgetTheDeadAsync()
+    private async Task CheckStoppedNodesExpireAsync()
     {
-        while (_nodes.Exists(node => node is { IsWanted: false, EndedAt: not null } && !_facts.MustBeForgotten(node)))
+        while (_nodes.Exists(node => node is { ShouldRun: false, StoppedAt: not null } && !_facts.MustHaveExpired(node)))
             await DelayAsync(TimeSpan.FromSeconds(1)).ConfigureAwait(false);
         foreach (var node in Live)
         {
-            foreach (var dead in _nodes.Where(_facts.MustBeForgotten))
+            foreach (var dead in _nodes.Where(_facts.MustHaveExpired))
             {
                 if (node.State!.Signed.ContainsKey(dead.Id)) // all live nodes have started and converged
-                    _facts.Fail("DI-1", $"n{node.Index} still lists n{dead.Index}, which ended at {dead.EndedAt}");
+                    _facts.Fail("DI-1", $"n{node.Index} still lists n{dead.Index}, which ended at {dead.StoppedAt}");
             }
         }
     }
@@ -30,7 +30,7 @@ internal sealed partial class DiscoveryWorld
     private void CheckFresh()
     {
         var options = _plan.Discovery;
-        var oldest = (options.AnnounceInterval * (1 + options.AnnounceJitter)) + OneChangeBound + _plan.Patience;
+        var oldest = (options.AnnounceInterval * (1 + options.AnnounceJitter)) + OneChangeBound + _plan.MixedNetworkSlack;
         foreach (var node in Live)
         {
             var driver = node.Process!.Discovery.Driver; // all nodes have converged
@@ -55,7 +55,7 @@ internal sealed partial class DiscoveryWorld
         // Each keep-alive reaches each node once, plus the overhead of the broadcast tree, so traffic per node must be linear in the node
         // count.
         var keepAlives = (_plan.NodeCount - 1) / _plan.Discovery.AnnounceInterval.TotalSeconds;
-        var bound = (MessagesPerKeepAlive * keepAlives) + MessagesAside;
+        var bound = (MessagesPerKeepAlive * keepAlives) + OverheadMessages;
         if (perNode > bound && !_plan.IsMixed)
         {
             _facts.Fail("RE-3", string.Create(
@@ -64,7 +64,7 @@ internal sealed partial class DiscoveryWorld
     }
 
     private const double MessagesPerKeepAlive = 6;
-    private const double MessagesAside = 20;
+    private const double OverheadMessages = 20;
 
     /// <returns>Messages per node and second since the last mark.</returns>
     private double NoteTraffic(string what)
@@ -81,31 +81,31 @@ internal sealed partial class DiscoveryWorld
 
     private async Task ChangeOneAsync()
     {
-        var node = Any();
+        var node = RandomLiveNode();
         node.Process!.Discovery.AddTags(Tag.From("changed")); // the node is live and has converged
         await DelayAsync(TimeSpan.FromMilliseconds(6)).ConfigureAwait(false); // the window in which changes are batched
         await MeasureAsync("one changes", OneChangeBound).ConfigureAwait(false);
     }
 
-    private async Task LoseOneAsync()
+    private async Task StopOneAsync()
     {
         if (Live.Skip(2).FirstOrDefault() is null)
             return;
-        var node = Any();
+        var node = RandomLiveNode();
         Stop(node);
         var begin = Scheduler.Now;
         while (Live.FirstOrDefault(other => other.State!.Signed.ContainsKey(node.Id)) is { } other) // all are running
         {
-            if (Scheduler.Now - begin > OneChangeBound + _plan.Patience)
+            if (Scheduler.Now - begin > OneChangeBound + _plan.MixedNetworkSlack)
                 throw new InvariantViolationException("DI-1", $"n{other.Index} has not heard after {OneChangeBound} that n{node.Index} left; {_plan}");
-            await DelayAsync(LookInterval).ConfigureAwait(false);
+            await DelayAsync(PollInterval).ConfigureAwait(false);
         }
         NoteTime("one leaves", Scheduler.Now - begin);
     }
 
-    private async Task GainOneAsync()
+    private async Task JoinOneAsync()
     {
-        SimulatedNode? node = _nodes.Find(node => !node.IsWanted && _plan.BootstrapOf[node.Index].Any(peer => _nodes[peer].IsWanted));
+        SimulatedNode? node = _nodes.Find(node => !node.ShouldRun && _plan.BootstrapOf[node.Index].Any(peer => _nodes[peer].ShouldRun));
         if (node is null)
             return;
         await node.WhenFreeAsync().ConfigureAwait(false);
@@ -118,7 +118,7 @@ internal sealed partial class DiscoveryWorld
     private void NoteTime(string what, TimeSpan took) =>
         Notes.Add(string.Create(CultureInfo.InvariantCulture, $"{what}: {took.TotalSeconds:f2} s"));
 
-    private SimulatedNode Any()
+    private SimulatedNode RandomLiveNode()
     {
         var live = Live.ToList();
         return live[_random.Stream("choice").NextBelow(live.Count)];

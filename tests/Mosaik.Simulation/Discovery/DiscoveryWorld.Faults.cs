@@ -8,18 +8,18 @@ namespace Mosaik.Simulation.Discovery;
 internal sealed partial class DiscoveryWorld
 {
     // DI-1 allows 60 s. A long partition gets one more full backoff, because the sides may then know each other only as bootstrap peers.
-    private static readonly TimeSpan AfterShortCuts = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan AfterLongCuts = TimeSpan.FromSeconds(60 + 72);
+    private static readonly TimeSpan ShortPartitionRecovery = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan LongPartitionRecovery = TimeSpan.FromSeconds(60 + 72);
 
     private readonly List<DiscoveryFault.Cut> _cuts = [];
     private readonly Dictionary<DiscoveryFault, DiscoveryFault.Cut> _lostDepartures = new(ReferenceEqualityComparer.Instance);
     private readonly List<LinkConditions> _badLinks = [];
 
-    private TimeSpan QuietBound => _plan.Faults.Exists(fault => fault is DiscoveryFault.Cut && fault.Duration > TimeSpan.FromSeconds(20))
-        ? AfterLongCuts
-        : AfterShortCuts;
+    private TimeSpan RecoveryBound => _plan.Faults.Exists(fault => fault is DiscoveryFault.Cut && fault.Duration > TimeSpan.FromSeconds(20))
+        ? LongPartitionRecovery
+        : ShortPartitionRecovery;
 
-    private async Task GoWrongAsync()
+    private async Task InjectFaultsAsync()
     {
         var begin = Scheduler.Now;
         var steps = new List<(TimeSpan At, int Order, Action Do)>();
@@ -51,22 +51,22 @@ internal sealed partial class DiscoveryWorld
                 _cuts.Add(cut);
                 ApplyCuts();
                 break;
-            case DiscoveryFault.Crash crash when _nodes[crash.Node].IsWanted:
+            case DiscoveryFault.Crash crash when _nodes[crash.Node].ShouldRun:
                 Log.Faults.Count(FaultKind.Crash);
                 Kill(_nodes[crash.Node]);
                 break;
-            case DiscoveryFault.Leave leave when _nodes[leave.Node].IsWanted:
+            case DiscoveryFault.Leave leave when _nodes[leave.Node].ShouldRun:
                 Log.Faults.Count(FaultKind.Leave);
                 Stop(_nodes[leave.Node]);
                 break;
-            case DiscoveryFault.LostDeparture lost when _nodes[lost.Node].IsWanted:
+            case DiscoveryFault.LostDeparture lost when _nodes[lost.Node].ShouldRun:
                 Log.Faults.Count(FaultKind.LostDeparture);
                 _lostDepartures[lost] = CutOf(lost);
                 _cuts.Add(_lostDepartures[lost]);
                 ApplyCuts();
                 Stop(_nodes[lost.Node]);
                 break;
-            case DiscoveryFault.Join join when !_nodes[join.Node].IsWanted:
+            case DiscoveryFault.Join join when !_nodes[join.Node].ShouldRun:
                 Log.Faults.Count(FaultKind.Join);
                 _tasks.Add(StartAsync(_nodes[join.Node]));
                 break;
@@ -76,13 +76,13 @@ internal sealed partial class DiscoveryWorld
                 break;
             // The clock may move back to before a departed run of this node. Peers then treat the node as departed until it starts a new
             // run with the correct time.
-            case DiscoveryFault.WrongClock wrong when _nodes[wrong.Node].IsWanted:
+            case DiscoveryFault.WrongClock wrong when _nodes[wrong.Node].ShouldRun:
                 Log.Faults.Count(FaultKind.WrongClock);
                 Kill(_nodes[wrong.Node]);
                 _nodes[wrong.Node].Clock.WallOffset += wrong.Ahead;
                 _tasks.Add(StartAsync(_nodes[wrong.Node]));
                 break;
-            case DiscoveryFault.HastyClock hasty when _nodes[hasty.Node].IsWanted:
+            case DiscoveryFault.HastyClock hasty when _nodes[hasty.Node].ShouldRun:
                 Log.Faults.Count(FaultKind.WrongClock);
                 Kill(_nodes[hasty.Node]);
                 _nodes[hasty.Node].Clock.WallOffset += hasty.Ahead;
@@ -106,10 +106,10 @@ internal sealed partial class DiscoveryWorld
                 ApplyCuts();
                 break;
             case DiscoveryFault.Crash { IsForGood: false } crash:
-                Return(_nodes[crash.Node]);
+                Restart(_nodes[crash.Node]);
                 break;
             case DiscoveryFault.Leave { IsForGood: false } leave:
-                Return(_nodes[leave.Node]);
+                Restart(_nodes[leave.Node]);
                 break;
             case DiscoveryFault.LostDeparture lost when _lostDepartures.Remove(lost, out var cut):
                 _cuts.Remove(cut);
@@ -117,10 +117,10 @@ internal sealed partial class DiscoveryWorld
                 break;
             case DiscoveryFault.HastyClock hasty:
                 _nodes[hasty.Node].Clock.WallOffset = _plan.Clocks[hasty.Node].Offset;
-                if (!_nodes[hasty.Node].IsWanted)
+                if (!_nodes[hasty.Node].ShouldRun)
                     break;
                 Kill(_nodes[hasty.Node]);
-                Return(_nodes[hasty.Node]);
+                Restart(_nodes[hasty.Node]);
                 break;
             case DiscoveryFault.WrongClock wrong:
                 _nodes[wrong.Node].Clock.WallOffset = _plan.Clocks[wrong.Node].Offset;
@@ -128,9 +128,9 @@ internal sealed partial class DiscoveryWorld
         }
     }
 
-    private void Return(SimulatedNode node)
+    private void Restart(SimulatedNode node)
     {
-        if (node.IsWanted)
+        if (node.ShouldRun)
             return;
         Log.Faults.Count(FaultKind.Restart);
         _tasks.Add(StartAsync(node));

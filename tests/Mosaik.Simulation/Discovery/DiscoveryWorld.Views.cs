@@ -51,18 +51,18 @@ internal sealed partial class DiscoveryWorld
     {
         var nodes = Live.Count();
         var links = Live.Sum(node => TopicOf(node).Membership.Active.Count) / 2;
-        if (links >= nodes + SuperfluousLinks && Live.All(node => TopicOf(node).Broadcasts.Lazy.Count == 0))
+        if (links >= nodes + MinRedundantLinks && Live.All(node => TopicOf(node).Broadcasts.Lazy.Count == 0))
             _facts.Fail("RE-3", $"payloads take every one of the {links} links of {nodes} nodes; {_plan}");
     }
 
     // With fewer redundant links than this, all links may briefly be eager.
-    private const int SuperfluousLinks = 4;
+    private const int MinRedundantLinks = 4;
 
     /// <summary>Checks that only neighbors stay connected: one connection per pair, or two if both sides dialed.</summary>
     private void CheckConnections()
     {
         var ends = _transports.OpenConnections;
-        var bound = Live.Sum(node => (2 * TopicOf(node).Membership.Active.Count) + EndsAside);
+        var bound = Live.Sum(node => (2 * TopicOf(node).Membership.Active.Count) + ExtraConnectionsPerNode);
         if (ends > bound)
         {
             _facts.Fail("RE-1", string.Create(
@@ -70,7 +70,7 @@ internal sealed partial class DiscoveryWorld
         }
     }
 
-    private const int EndsAside = 3;
+    private const int ExtraConnectionsPerNode = 3;
 
     private TopicCore TopicOf(SimulatedNode node) =>
         ((GossipDriver)node.Process!.Discovery.Driver.Gossip!).Find(TopicId.Of(_network))!; // all nodes have converged

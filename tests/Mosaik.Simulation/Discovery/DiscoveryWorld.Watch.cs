@@ -6,7 +6,7 @@ namespace Mosaik.Simulation.Discovery;
 // Continuous checks. Some apply at all times, others only in fault-free phases.
 internal sealed partial class DiscoveryWorld
 {
-    private const int MessagesPerSecondAtMost = 500;
+    private const int MaxMessagesPerSecond = 500;
 
     private static readonly TimeSpan WatchInterval = TimeSpan.FromSeconds(1);
 
@@ -14,12 +14,12 @@ internal sealed partial class DiscoveryWorld
     private static readonly TimeSpan DeadNeighborBound = InMemoryTransportNetwork.IdleTimeout + TimeSpan.FromSeconds(5);
 
     // After this time, an interrupted connection has either recovered or timed out on both sides.
-    private static readonly TimeSpan UntilCalm = InMemoryTransportNetwork.IdleTimeout + TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ConnectionSettleTime = InMemoryTransportNetwork.IdleTimeout + TimeSpan.FromSeconds(10);
 
     // A peer learns within a few round trips that it was added or removed as a neighbor. Rarely the messages cross, and the correction
     // waits for the next shuffle.
     private static readonly TimeSpan OneSidedBound = TimeSpan.FromSeconds(3);
-    private const int OneSidedAtMost = 4;
+    private const int MaxOneSided = 4;
 
     private readonly Dictionary<(int Node, int Other), TimeSpan> _oneSidedSince = [];
     private TimeSpan? _quietSince;
@@ -33,9 +33,9 @@ internal sealed partial class DiscoveryWorld
         while (!_isOver)
         {
             _watchedMessages = _transports.SentMessages;
-            WatchTheDead();
+            CheckDeadNeighbors();
             if (!_plan.IsMixed)
-                WatchRelations();
+                CheckNeighborSymmetry();
             await Task.Delay(WatchInterval, Scheduler.TimeProvider).ConfigureAwait(false);
         }
     }
@@ -47,16 +47,16 @@ internal sealed partial class DiscoveryWorld
     /// </summary>
     private void WatchTraffic()
     {
-        if (!_isOver && !_plan.IsMixed && _transports.SentMessages - _watchedMessages > MessagesPerSecondAtMost * _nodes.Count)
-            _facts.Fail("RE-3", $"{MessagesPerSecondAtMost} messages per node within a second; {_plan}");
+        if (!_isOver && !_plan.IsMixed && _transports.SentMessages - _watchedMessages > MaxMessagesPerSecond * _nodes.Count)
+            _facts.Fail("RE-3", $"{MaxMessagesPerSecond} messages per node within a second; {_plan}");
     }
 
     /// <summary>Checks that no node keeps a stopped node as a neighbor.</summary>
-    private void WatchTheDead()
+    private void CheckDeadNeighbors()
     {
         foreach (var dead in _nodes)
         {
-            if (dead.IsWanted || dead.EndedAt is not { } ended || Scheduler.Now - ended < DeadNeighborBound)
+            if (dead.ShouldRun || dead.StoppedAt is not { } ended || Scheduler.Now - ended < DeadNeighborBound)
                 continue;
             if (Running.FirstOrDefault(node => node.Process!.Discovery.Driver.Neighbors.Contains(dead.Id)) is { } node) // has a process
                 _facts.Fail("GO-3", $"n{node.Index} takes n{dead.Index} for its neighbor, which ended at t={ended.TotalSeconds:f1}s; {_plan}");
@@ -64,23 +64,23 @@ internal sealed partial class DiscoveryWorld
     }
 
     /// <summary>Checks that, without faults, neighbor relations are symmetric except for brief moments.</summary>
-    private void WatchRelations()
+    private void CheckNeighborSymmetry()
     {
-        if (_quietSince is not { } since || Scheduler.Now - since < (_hadFaults ? UntilCalm : TimeSpan.Zero))
+        if (_quietSince is not { } since || Scheduler.Now - since < (_hadFaults ? ConnectionSettleTime : TimeSpan.Zero))
         {
             _oneSidedSince.Clear();
             return;
         }
         var oneSided = OneSided().Where(static pair => pair.Other.Process is not null)
             .Select(static pair => (pair.Node.Index, pair.Other.Index)).ToHashSet();
-        foreach (var mended in _oneSidedSince.Keys.Where(pair => !oneSided.Contains(pair)).ToList())
-            _oneSidedSince.Remove(mended);
+        foreach (var repaired in _oneSidedSince.Keys.Where(pair => !oneSided.Contains(pair)).ToList())
+            _oneSidedSince.Remove(repaired);
         foreach (var pair in oneSided)
         {
             if (_oneSidedSince.TryAdd(pair, Scheduler.Now) || Scheduler.Now - _oneSidedSince[pair] < OneSidedBound)
                 continue;
             _oneSidedSince[pair] = TimeSpan.MaxValue; // counted
-            if (++_oneSided <= OneSidedAtMost)
+            if (++_oneSided <= MaxOneSided)
                 continue;
             _facts.Fail("GO-3", string.Create(
                 CultureInfo.InvariantCulture,
@@ -89,5 +89,5 @@ internal sealed partial class DiscoveryWorld
         }
     }
 
-    private IEnumerable<SimulatedNode> Running => _nodes.Where(static node => node.IsWanted && node.Process is not null);
+    private IEnumerable<SimulatedNode> Running => _nodes.Where(static node => node.ShouldRun && node.Process is not null);
 }

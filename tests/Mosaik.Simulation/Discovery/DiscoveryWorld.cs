@@ -12,20 +12,20 @@ namespace Mosaik.Simulation.Discovery;
 /// </summary>
 internal sealed partial class DiscoveryWorld : IDisposable
 {
-    private const int ObservedAtMost = 128;
+    private const int MaxObservedNodes = 128;
     private static readonly TimeSpan Limit = TimeSpan.FromHours(2);
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly RunOptions _options;
     private readonly DiscoveryPlan _plan;
     private readonly SimulationRandom _random;
     private readonly InMemoryTransportNetwork _transports;
     private readonly WorldMeters _meters = new();
-    private readonly WorldFacts _facts;
+    private readonly DiscoveryOracle _facts;
     private readonly NetworkId _network;
     private readonly List<Task> _tasks = [];
     private readonly List<SimulatedNode> _nodes = [];
-    private (SimulatedNode Node, SimulatedNode Subject)? _suspects;
+    private (SimulatedNode Node, SimulatedNode Subject)? _lastMismatch;
 
     public DiscoveryWorld(ulong seed, int? nodes, bool isMixed, RunOptions options)
     {
@@ -37,7 +37,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
         _network = NetworkId.From($"world {seed}");
         _transports = new InMemoryTransportNetwork(Scheduler.TimeProvider, _random.Stream("net"));
         _transports.Links.Default = _plan.CleanLink;
-        _facts = new WorldFacts(Scheduler, _network, _plan);
+        _facts = new DiscoveryOracle(Scheduler, _network, _plan);
         var keys = _random.Stream("keys");
         for (var i = 0; i < _plan.NodeCount + DiscoveryPlan.MaxJoins; i++)
         {
@@ -55,7 +55,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
     /// <summary>Human-readable measurements.</summary>
     public List<string> Notes { get; } = [];
 
-    private IEnumerable<SimulatedNode> Live => _nodes.Where(static node => node.IsWanted);
+    private IEnumerable<SimulatedNode> Live => _nodes.Where(static node => node.ShouldRun);
 
     /// <summary>Runs the scenario. A run that stops early, at the requested step, skips the final checks.</summary>
     public void Run()
@@ -103,12 +103,12 @@ internal sealed partial class DiscoveryWorld : IDisposable
         if (_plan.Faults.Count > 0)
         {
             _quietSince = null;
-            await GoWrongAsync().ConfigureAwait(false);
+            await InjectFaultsAsync().ConfigureAwait(false);
             (_quietSince, _hadFaults) = (Scheduler.Now, true);
-            took = await ConvergeAsync("DI-1", QuietBound).ConfigureAwait(false);
+            took = await ConvergeAsync("DI-1", RecoveryBound).ConfigureAwait(false);
             Notes.Add(string.Create(CultureInfo.InvariantCulture, $"all know all {took.TotalSeconds:f2} s after the last fault"));
-            await DelayAsync(Settling).ConfigureAwait(false);
-            await ForgetTheDeadAsync().ConfigureAwait(false);
+            await DelayAsync(SettleTime).ConfigureAwait(false);
+            await CheckStoppedNodesExpireAsync().ConfigureAwait(false);
             CheckFresh();
             if (!_plan.IsMixed)
                 await CheckViewsAsync().ConfigureAwait(false);
@@ -119,10 +119,10 @@ internal sealed partial class DiscoveryWorld : IDisposable
                 CheckTree();
         }
         await ChangeOneAsync().ConfigureAwait(false);
-        await LoseOneAsync().ConfigureAwait(false);
-        await GainOneAsync().ConfigureAwait(false);
+        await StopOneAsync().ConfigureAwait(false);
+        await JoinOneAsync().ConfigureAwait(false);
         CheckEvents();
-        _facts.JudgeJitter();
+        _facts.CheckJitter();
         _isOver = true;
         await watching.ConfigureAwait(false);
         if (_plan.HasFaults)
@@ -142,7 +142,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
         for (var i = 0; i < _plan.NodeCount; i++)
         {
             var node = _nodes[i];
-            node.IsWanted = true;
+            node.ShouldRun = true;
             var at = _plan.StartAt[i];
             _tasks.Add(Scheduler.Start(async () =>
             {
@@ -155,12 +155,12 @@ internal sealed partial class DiscoveryWorld : IDisposable
 
     private async Task StartAsync(SimulatedNode node)
     {
-        node.IsWanted = true;
+        node.ShouldRun = true;
         var run = ++node.Runs;
         try
         {
             await node.WhenFreeAsync().ConfigureAwait(false);
-            if (node.IsWanted && run == node.Runs)
+            if (node.ShouldRun && run == node.Runs)
                 await StartAsync(node, run).ConfigureAwait(false);
         }
         catch (Exception e)
@@ -190,14 +190,14 @@ internal sealed partial class DiscoveryWorld : IDisposable
             TransportFactory = _transports.CreateTransport,
         };
         var process = await Network.StartAsync(_network, options).ConfigureAwait(false);
-        if (!node.IsWanted || run != node.Runs)
+        if (!node.ShouldRun || run != node.Runs)
         {
             process.Abort(); // stopped while it was starting
             await process.DisposeAsync().ConfigureAwait(false);
             return;
         }
         node.Process = process;
-        if (_nodes.Count <= ObservedAtMost)
+        if (_nodes.Count <= MaxObservedNodes)
         {
             node.Observer = new CatalogObserver(node, _facts, _plan, Log);
             _tasks.Add(node.Observer.FollowAsync(process.Discovery.EventsAsync()));
@@ -212,9 +212,9 @@ internal sealed partial class DiscoveryWorld : IDisposable
         if (node.Process is { } process)
         {
             node.BeginLeaving();
-            End(node, process);
+            DisposeProcess(node, process);
         }
-        Ended(node);
+        MarkStopped(node);
     }
 
     /// <summary>Simulates a power failure.</summary>
@@ -225,15 +225,15 @@ internal sealed partial class DiscoveryWorld : IDisposable
         if (node.Process is { } process)
         {
             process.Abort();
-            End(node, process);
+            DisposeProcess(node, process);
         }
-        Ended(node);
+        MarkStopped(node);
     }
 
-    private void End(SimulatedNode node, Network process)
+    private void DisposeProcess(SimulatedNode node, Network process)
     {
         var ending = new Completion(Scheduler);
-        node.Ending = ending;
+        node.Stopped = ending;
         _tasks.Add(Scheduler.Start(async () =>
         {
             await process.DisposeAsync().ConfigureAwait(false);
@@ -241,18 +241,18 @@ internal sealed partial class DiscoveryWorld : IDisposable
         }));
     }
 
-    private void Ended(SimulatedNode node)
+    private void MarkStopped(SimulatedNode node)
     {
         node.Process = null;
         node.Observer = null;
-        node.IsWanted = false;
-        node.EndedAt = Scheduler.Now;
+        node.ShouldRun = false;
+        node.StoppedAt = Scheduler.Now;
     }
 
     /// <summary>Waits until all live nodes know exactly all live nodes, in their current run and content.</summary>
     private async Task<TimeSpan> ConvergeAsync(string invariant, TimeSpan bound)
     {
-        bound += _plan.Patience;
+        bound += _plan.MixedNetworkSlack;
         var begin = Scheduler.Now;
         while (FindDifference() is { } difference)
         {
@@ -261,7 +261,7 @@ internal sealed partial class DiscoveryWorld : IDisposable
                 throw new InvariantViolationException(invariant, string.Create(
                     CultureInfo.InvariantCulture, $"not within {bound.TotalSeconds} s: {difference}; {_plan}"));
             }
-            await DelayAsync(LookInterval).ConfigureAwait(false);
+            await DelayAsync(PollInterval).ConfigureAwait(false);
         }
         return Scheduler.Now - begin;
     }
@@ -278,25 +278,25 @@ internal sealed partial class DiscoveryWorld : IDisposable
                 return $"n{node.Index} knows {node.State.Signed.Count} peers, and {live.Count} nodes live: {Missing(node, live)}";
         }
         // Check the pair that differed last time first. The subjects before it matched then, so they are checked last.
-        if (_suspects is { } last && last.Node.IsWanted && last.Subject.IsWanted
-            && Judge(last.Node, last.Subject, last.Subject.Process!.Discovery.Driver.Local.LastSigned.Entry) is { } still) // all are running
+        if (_lastMismatch is { } last && last.Node.ShouldRun && last.Subject.ShouldRun
+            && CompareEntry(last.Node, last.Subject, last.Subject.Process!.Discovery.Driver.Local.LastSigned.Entry) is { } still) // all are running
             return still;
-        var first = _suspects is { } former ? Math.Max(0, live.IndexOf(former.Subject)) : 0;
+        var first = _lastMismatch is { } former ? Math.Max(0, live.IndexOf(former.Subject)) : 0;
         foreach (var subject in live.Skip(first).Concat(live.Take(first)))
         {
             var own = subject.Process!.Discovery.Driver.Local.LastSigned.Entry; // all are running
             foreach (var node in live)
             {
-                if (node == subject || Judge(node, subject, own) is not { } difference)
+                if (node == subject || CompareEntry(node, subject, own) is not { } difference)
                     continue;
-                _suspects = (node, subject);
+                _lastMismatch = (node, subject);
                 return difference;
             }
         }
         return null;
     }
 
-    private static string? Judge(SimulatedNode node, SimulatedNode subject, PeerEntry own)
+    private static string? CompareEntry(SimulatedNode node, SimulatedNode subject, PeerEntry own)
     {
         if (!node.State!.Signed.TryGetValue(subject.Id, out var known)) // the node is running
             return $"n{node.Index} does not know n{subject.Index}";

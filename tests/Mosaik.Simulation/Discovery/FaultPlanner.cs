@@ -47,10 +47,10 @@ internal sealed class FaultPlanner
         return faults;
     }
 
-    private void AddSome(List<DiscoveryFault> faults, int most, Func<DiscoveryFault> draw)
+    private void AddSome(List<DiscoveryFault> faults, int maxCount, Func<DiscoveryFault> draw)
     {
         var isOn = _random.NextBelow(2) == 0;
-        var count = 1 + _random.NextBelow(most);
+        var count = 1 + _random.NextBelow(maxCount);
         for (var i = 0; i < count; i++)
         {
             var fault = draw();
@@ -90,15 +90,15 @@ internal sealed class FaultPlanner
     private DiscoveryFault.Crash Crash()
     {
         var node = Node();
-        var isForGood = _random.NextBelow(3) == 0 && !_plan.IsBootstrap(node);
-        return new(At(), Duration(), node, isForGood);
+        var isPermanent = _random.NextBelow(3) == 0 && !_plan.IsBootstrap(node);
+        return new(At(), Duration(), node, isPermanent);
     }
 
     private DiscoveryFault.Leave Leave()
     {
         var node = Node();
-        var isForGood = _random.NextBelow(2) == 0 && !_plan.IsBootstrap(node);
-        return new(At(), Duration(), node, isForGood);
+        var isPermanent = _random.NextBelow(2) == 0 && !_plan.IsBootstrap(node);
+        return new(At(), Duration(), node, isPermanent);
     }
 
     private DiscoveryFault LostDeparture()
@@ -107,10 +107,10 @@ internal sealed class FaultPlanner
         var deaf = 1 + _random.NextBelow(all.Length - 1);
         var at = At();
         var duration = TimeSpan.FromSeconds(2 + _random.NextBelow(20));
-        var ears = all[1..(1 + Math.Min(deaf, all.Length - 1))];
+        var unreachable = all[1..(1 + Math.Min(deaf, all.Length - 1))];
         return _plan.IsBootstrap(all[0])
             ? new DiscoveryFault.Leave(at, duration, all[0], IsForGood: false)
-            : new DiscoveryFault.LostDeparture(at, duration, all[0], ears);
+            : new DiscoveryFault.LostDeparture(at, duration, all[0], unreachable);
     }
 
     private DiscoveryFault.ChangeTags ChangeTags() => new(At(), Node(), $"tag {_random.NextBelow(1000)}");

@@ -9,7 +9,7 @@ namespace Mosaik.Simulation.Disks;
 /// </summary>
 internal sealed class FakeDisk(RandomSource random)
 {
-    public const string NoRoom = "No space left on device";
+    public const string NoSpaceMessage = "No space left on device";
 
     private readonly List<FakeFolder> _folders = [];
     private FakeFolder? _root;
@@ -36,10 +36,10 @@ internal sealed class FakeDisk(RandomSource random)
     public long Used => _folders.Sum(folder => folder.Used);
 
     /// <summary>Simulates a power loss.</summary>
-    public void Cut()
+    public void LosePower()
     {
         foreach (var folder in _folders)
-            folder.Cut(random);
+            folder.LosePower(random);
     }
 
     /// <summary>
@@ -70,7 +70,7 @@ internal sealed class FakeDisk(RandomSource random)
     internal void Grow(long bytes)
     {
         if (bytes > 0 && Used + bytes > Capacity)
-            throw new IOException(NoRoom);
+            throw new IOException(NoSpaceMessage);
     }
 
     internal bool TakeFailure()

@@ -72,7 +72,7 @@ internal sealed class FakeFile(FakeDisk disk) : IDiskFile
     }
 
     /// <summary>Simulates a power loss: each unflushed sector is persisted, lost, or occasionally torn.</summary>
-    public void Cut(RandomSource random)
+    public void LosePower(RandomSource random)
     {
         var kept = random.NextDouble() < 0.3 ? 0 : random.NextDouble();
         foreach (var sector in _dirty)

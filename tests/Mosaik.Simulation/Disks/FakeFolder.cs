@@ -27,7 +27,7 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
     public IDisposable? TryLock() => new MemoryStream(); // worlds start one process at a time
 
     /// <inheritdoc/>
-    public bool IsFull(IOException error) => error.Message == FakeDisk.NoRoom;
+    public bool IsFull(IOException error) => error.Message == FakeDisk.NoSpaceMessage;
 
     /// <inheritdoc/>
     public IDisk Open(string folder)
@@ -81,7 +81,7 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
     }
 
     /// <summary>Simulates a power loss: each directory change since the last flush is persisted or lost at random.</summary>
-    public void Cut(RandomSource random)
+    public void LosePower(RandomSource random)
     {
         foreach (var change in _changes)
         {
@@ -91,7 +91,7 @@ internal sealed class FakeFolder(FakeDisk disk, string path) : IDisk
 
         _changes.Clear();
         foreach (var file in _names.Values.Concat(_durable.Values).Distinct().ToArray())
-            file.Cut(random);
+            file.LosePower(random);
         _names = new(_durable, StringComparer.Ordinal);
     }
 

@@ -7,17 +7,17 @@ namespace Mosaik.Simulation.Groups;
 /// <summary>Makes every kind of call on one group handle until the group terminates or the simulation stops.</summary>
 internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Question, Answer, Note> handle, int id)
 {
-    private const int MostAtOnce = 5;
+    private const int MaxBatchSize = 5;
 
     /// <summary>No partition, pause or election lasts longer than this.</summary>
     private const double LongestCallSeconds = 60;
 
     /// <summary>No sequence of consecutive faults lasts longer than this.</summary>
-    private const double LongestRepeatSeconds = 300;
+    private const double LongestRetrySeconds = 300;
 
     private static readonly TimeSpan CalmPause = TimeSpan.FromSeconds(2);
 
-    private static readonly TimeSpan Nap = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly SimulationRandom _random = world.RandomOf($"client/{member.Group.Plan.Index}/{id}");
     private int _notes;
@@ -27,20 +27,20 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
 
     private GroupLedger Ledger => member.Group.Ledger;
 
-    public Task RunAsync() => UntilTheEndAsync(async () =>
+    public Task RunAsync() => RunUntilTerminatedAsync(async () =>
     {
         while (!world.IsStopping)
         {
             await StepAsync(_random.NextBelow(14));
             var end = world.Now + ((world.IsQuiet ? CalmPause : Plan.Pause) * _random.NextDouble());
             while (world.Now < end && member.IsRunning)
-                await world.DelayAsync(Nap);
+                await world.DelayAsync(PollInterval);
         }
     });
 
     /// <summary>Makes one call of each kind concurrently.</summary>
     public Task CallAllAsync() => Task.WhenAll(((int[])[0, 3, 4, 5, 7, 9]).Select(
-        kind => UntilTheEndAsync(() => StepAsync(kind))));
+        kind => RunUntilTerminatedAsync(() => StepAsync(kind))));
 
     /// <summary>Executes one note, which has to succeed.</summary>
     public async Task ExecuteLastAsync()
@@ -61,13 +61,13 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
     public async Task ReadLastAsync()
     {
         var start = Ledger.Tick();
-        Ledger.WasRead(member, await handle.QueryAsync(default, Consistency.Strong), start);
+        Ledger.OnRead(member, await handle.QueryAsync(default, Consistency.Strong), start);
     }
 
     /// <summary>
     /// Runs <paramref name="body"/>. If the group terminates or the handle is disposed meanwhile, checks that this was expected.
     /// </summary>
-    private async Task UntilTheEndAsync(Func<Task> body)
+    private async Task RunUntilTerminatedAsync(Func<Task> body)
     {
         try
         {
@@ -75,9 +75,9 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         }
         catch (GroupTerminatedException e)
         {
-            CheckEnd(e);
+            CheckTermination(e);
         }
-        catch (ObjectDisposedException) when (member.IsEnding)
+        catch (ObjectDisposedException) when (member.IsStopping)
         {
             // The handle was closed.
         }
@@ -87,16 +87,16 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
     {
         2 when Plan.IsRepeatable => SubmitOnceAsync(),
         < 3 => SubmitAsync(1, isExecute: true),
-        3 => SubmitAsync(1 + _random.NextBelow(MostAtOnce), isExecute: true, isMany: true),
+        3 => SubmitAsync(1 + _random.NextBelow(MaxBatchSize), isExecute: true, isMany: true),
         4 => SubmitAsync(1, isExecute: false),
-        5 => SubmitAsync(1 + _random.NextBelow(MostAtOnce), isExecute: false, isMany: true),
-        6 => Task.WhenAll(Enumerable.Range(0, 2 + _random.NextBelow(MostAtOnce)).Select(
+        5 => SubmitAsync(1 + _random.NextBelow(MaxBatchSize), isExecute: false, isMany: true),
+        6 => Task.WhenAll(Enumerable.Range(0, 2 + _random.NextBelow(MaxBatchSize)).Select(
             i => SubmitAsync(1, isExecute: i % 3 < 2))),
         7 or 8 => ReadWeakAsync(),
         9 or 10 => ReadStrongAsync(),
         11 => SubmitAndCancelAsync(),
         12 => SubmitAndWaitAsync(),
-        _ => SubmitTooMuchAsync(),
+        _ => SubmitOversizedAsync(),
     };
 
     private async Task<Submission> SubmitAsync(
@@ -106,7 +106,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         var submission = Ledger.Begin(member, notes, isExecute);
         try
         {
-            Ledger.Done(submission, await EndAsync(Call(submission, isMany, cancellationToken), submission.ToString()));
+            Ledger.Done(submission, await WithTimeoutAsync(Call(submission, isMany, cancellationToken), submission.ToString()));
         }
         catch (GroupOfflineException<Note> e)
         {
@@ -119,13 +119,13 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
     /// <summary>Makes two retrying calls with the same id. The note must be executed once.</summary>
     private async Task SubmitOnceAsync()
     {
-        var submission = Ledger.Begin(member, [NextNote()], isExecute: true, isRepeated: true);
+        var submission = Ledger.Begin(member, [NextNote()], isExecute: true, isRetried: true);
         var id = UniqueId.From($"{submission.Notes[0]}");
         var calls = Task.WhenAll(Enumerable.Range(0, 2).Select(
             _ => handle.ExecuteOnceAsync(submission.Notes[0], id).AsTask()));
         try
         {
-            await world.ExpectAsync(calls, LongestRepeatSeconds, "progress", submission.ToString());
+            await world.ExpectAsync(calls, LongestRetrySeconds, "progress", submission.ToString());
             var answers = await calls;
             if (answers[0] != answers[1])
                 world.Fail("own-reply", $"{member} was told {answers[0]} and {answers[1]} of one call");
@@ -170,7 +170,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         return new LogRange(answers[0].Index, answers[^1].Index);
     }
 
-    private async Task<T> EndAsync<T>(Task<T> call, string what)
+    private async Task<T> WithTimeoutAsync<T>(Task<T> call, string what)
     {
         await world.ExpectAsync(call, LongestCallSeconds, "progress", what);
         return await call;
@@ -181,7 +181,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         QueryResultAt<Answer> answer;
         try
         {
-            answer = await EndAsync(handle.QueryAsync(default).AsTask(), $"a weak read on {member}");
+            answer = await WithTimeoutAsync(handle.QueryAsync(default).AsTask(), $"a weak read on {member}");
         }
         catch (GroupQueryOfflineException<Question> e) when (e.Reason == OfflineReason.NotYetOnline)
         {
@@ -207,9 +207,9 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         var start = Ledger.Tick();
         try
         {
-            var answer = await EndAsync(
+            var answer = await WithTimeoutAsync(
                 handle.QueryAsync(default, Consistency.Strong).AsTask(), $"a strong read on {member}");
-            Ledger.WasRead(member, answer.Result, start);
+            Ledger.OnRead(member, answer.Result, start);
         }
         catch (GroupQueryOfflineException<Question>)
         {
@@ -256,7 +256,7 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         }
     }
 
-    private async Task SubmitTooMuchAsync()
+    private async Task SubmitOversizedAsync()
     {
         var note = new Note(id, _notes++, Plan.MaxCommandBytes - Note.HeaderBytes + 1);
         var submission = Ledger.Begin(member, [note], isExecute: true);
@@ -272,11 +272,11 @@ internal sealed class Client(GroupsWorld world, Membership member, Group<Note, Q
         }
     }
 
-    private void CheckEnd(GroupTerminatedException error)
+    private void CheckTermination(GroupTerminatedException error)
     {
         if (member.IsRunning)
             world.Fail("progress", $"{member} ends without a cause: {error}");
-        else if (member.IsBroken && !member.IsEnding && error.InnerException is not BrokenMachineException)
+        else if (member.IsBroken && !member.IsStopping && error.InnerException is not BrokenMachineException)
             world.Fail("RE-5", $"{member} does not say that its machine failed: {error}");
     }
 

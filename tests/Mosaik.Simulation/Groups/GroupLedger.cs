@@ -24,9 +24,9 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
     public int Reads => _reads.Count;
 
     /// <summary>A call is about to be made.</summary>
-    public Submission Begin(Membership member, Note[] notes, bool isExecute, bool isRepeated = false)
+    public Submission Begin(Membership member, Note[] notes, bool isExecute, bool isRetried = false)
     {
-        var submission = new Submission(member, notes, ++_clock, isExecute) { IsRepeated = isRepeated };
+        var submission = new Submission(member, notes, ++_clock, isExecute) { IsRetried = isRetried };
         _inOrder.Add(submission);
         foreach (var note in notes)
         {
@@ -90,7 +90,7 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
     public long Tick() => ++_clock;
 
     /// <summary>A strong read was answered.</summary>
-    public void WasRead(Membership member, Answer answer, long start)
+    public void OnRead(Membership member, Answer answer, long start)
     {
         _reads.Add((answer, member));
         _history.Read(answer.Count, start, ++_clock);
@@ -135,7 +135,7 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
     }
 
     /// <summary>Checks the results that clients received against the final log of all members.</summary>
-    public void Judge(Journal final)
+    public void Verify(Journal final)
     {
         var places = new Dictionary<Note, Journal.Line>();
         foreach (var line in final.Lines)
@@ -145,8 +145,8 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
         }
 
         foreach (var submission in _inOrder)
-            JudgeOutcome(submission, places);
-        JudgeOrder(places);
+            VerifyOutcome(submission, places);
+        VerifyOrder(places);
         if (!plan.IsMajority)
             return;
         foreach ((var state, var by) in _reads)
@@ -159,7 +159,7 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
             world.Fail("linearizable", violation);
     }
 
-    private void JudgeOutcome(Submission submission, Dictionary<Note, Journal.Line> places)
+    private void VerifyOutcome(Submission submission, Dictionary<Note, Journal.Line> places)
     {
         var isThere = submission.Notes.Any(places.ContainsKey);
         if (submission.Failure is OfflineOutcome.NotSubmitted or OfflineOutcome.Lost && isThere)
@@ -182,10 +182,10 @@ internal sealed class GroupLedger(GroupsWorld world, GroupPlan plan)
     }
 
     /// <summary>Checks that the commands that one member submits in one term stay in order.</summary>
-    private void JudgeOrder(Dictionary<Note, Journal.Line> places)
+    private void VerifyOrder(Dictionary<Note, Journal.Line> places)
     {
         var last = new Dictionary<(Membership, Term), Journal.Line>();
-        foreach (var submission in _inOrder.Where(static s => !s.IsRepeated))
+        foreach (var submission in _inOrder.Where(static s => !s.IsRetried))
         {
             foreach (var note in submission.Notes)
             {

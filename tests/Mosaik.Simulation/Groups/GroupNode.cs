@@ -17,7 +17,7 @@ internal sealed class GroupNode
     private const int Port = 4433;
 
     /// <summary>The time after which a past fault no longer affects bonds.</summary>
-    private static readonly TimeSpan CalmAfter = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan StableAfter = TimeSpan.FromSeconds(8);
 
     /// <summary>Two seconds at any clock rate, plus network latency.</summary>
     private static readonly TimeSpan LongestHandshake = TimeSpan.FromSeconds(3);
@@ -28,9 +28,9 @@ internal sealed class GroupNode
     private readonly NodeDisk? _disk;
     private TransportTap? _tap;
     private SecretKey _key;
-    private int _lives;
-    private int _troubles;
-    private TimeSpan _troubledUntil;
+    private int _generation;
+    private int _activeFaults;
+    private TimeSpan _lastFaultEnd;
 
     public GroupNode(GroupsWorld world, int index)
     {
@@ -39,7 +39,7 @@ internal sealed class GroupNode
         Host = new IPAddress([10, 2, 0, (byte)(index + 1)]);
         (var rate, var offset) = world.Plan.Clocks[index];
         Processor = new NodeProcessor(world.Scheduler, world.Scheduler.CreateClock(rate, offset));
-        Welcome = new Welcome(Processor.Clock);
+        TicketValidator = new SimulatedCredentials(Processor.Clock);
         _disk = world.Plan.HasDisks ? new NodeDisk(world, index) : null;
     }
 
@@ -50,7 +50,7 @@ internal sealed class GroupNode
     public NodeProcessor Processor { get; }
 
     /// <summary>The ticket validator, which uses this node's clock.</summary>
-    public Welcome Welcome { get; }
+    public SimulatedCredentials TicketValidator { get; }
 
     /// <summary>Null while the node is down.</summary>
     public Network? Network { get; private set; }
@@ -66,21 +66,21 @@ internal sealed class GroupNode
     public double ClockRate => _world.Plan.Clocks[Index].Rate;
 
     /// <summary>Whether no fault has affected this node recently.</summary>
-    public bool IsCalm => IsCalmSince(CalmAfter);
+    public bool IsStable => IsStableFor(StableAfter);
 
     /// <summary>Whether the simulation has broken any bond that this node dialled.</summary>
     public bool HasBrokenBonds { get; private set; }
 
-    public void BeginTrouble() => _troubles++;
+    public void BeginFault() => _activeFaults++;
 
-    public void EndTrouble()
+    public void EndFault()
     {
-        _troubles--;
-        _troubledUntil = _world.Now;
+        _activeFaults--;
+        _lastFaultEnd = _world.Now;
     }
 
     /// <summary>Whether a peer entry has a ticket that is valid by this node's clock.</summary>
-    public bool Accepts(PeerEntry entry) => entry.ValidateTickets([Welcome], Processor.Clock.GetUtcNow(), out _);
+    public bool Accepts(PeerEntry entry) => entry.ValidateTickets([TicketValidator], Processor.Clock.GetUtcNow(), out _);
 
     /// <summary>Converts a time on this node's clock to simulation time.</summary>
     public TimeSpan TimeOf(DateTimeOffset time) => _world.Now + ((time - Processor.Clock.GetUtcNow()) / ClockRate);
@@ -89,7 +89,7 @@ internal sealed class GroupNode
     public int OpenBonds => _links.Count(static link => link.CloseInfo is null);
 
     /// <summary>Whether this node has dialled at most one shared connection per peer.</summary>
-    public bool SharesOnce => _tap?.Open(WireProtocol.SharedGroups.Alpn).CountBy(static c => c.RemoteId).All(static c => c.Value == 1) ?? true;
+    public bool HasNoDuplicateConnections => _tap?.Open(WireProtocol.SharedGroups.Alpn).CountBy(static c => c.RemoteId).All(static c => c.Value == 1) ?? true;
 
     /// <summary>When a peer last dialled this node for a bond.</summary>
     public TimeSpan DialledAt { get; private set; }
@@ -105,8 +105,8 @@ internal sealed class GroupNode
     public async Task StartAsync(bool hasNewKey = false)
     {
         if (hasNewKey)
-            _key = SecretKey.FromText($"node {Index} {_lives}");
-        _world.Introduce(Id, Index);
+            _key = SecretKey.FromText($"node {Index} {_generation}");
+        _world.RegisterId(Id, Index);
         var network = await _world.StartNodeAsync($"n{Index}", new NetworkOptions
         {
             SecretKey = _key,
@@ -122,9 +122,9 @@ internal sealed class GroupNode
         }, []);
         network.Groups.Context.Connections.Opening = OnDialled;
         if (_world.Plan.HasTickets)
-            network.Discovery.AddTicket(_world.Welcome.Issue(null));
+            network.Discovery.AddTicket(_world.TicketIssuer.Issue(null));
         Network = network;
-        _world.Record(Index, "starts", _lives);
+        _world.Record(Index, "starts", _generation);
         foreach (var group in _world.Groups)
         {
             if (group.Plan.IsMember[Index])
@@ -132,7 +132,7 @@ internal sealed class GroupNode
         }
     }
 
-    public void Join(SimulatedGroup group) => _members[group] = new Membership(_world, this, group, _lives++);
+    public void Join(SimulatedGroup group) => _members[group] = new Membership(_world, this, group, _generation++);
 
     /// <summary>Leaves a group gracefully.</summary>
     public async Task LeaveAsync(SimulatedGroup group)
@@ -160,9 +160,9 @@ internal sealed class GroupNode
         // Callers stop only running nodes.
         var node = Network!;
         Network = null;
-        _world.Record(Index, crash ? "crashes" : "stops", _lives);
+        _world.Record(Index, crash ? "crashes" : "stops", _generation);
         foreach (var member in _members.Values)
-            member.BeginEnd(crash);
+            member.OnNodeStopping(crash);
         if (crash)
         {
             _world.Transports.Crash(Host);
@@ -179,7 +179,7 @@ internal sealed class GroupNode
     public void BreakBonds(GroupNode other)
     {
         HasBrokenBonds = true;
-        _troubledUntil = other._troubledUntil = _world.Now;
+        _lastFaultEnd = other._lastFaultEnd = _world.Now;
         _tap?.BreakBonds(other.Id);
     }
 
@@ -200,12 +200,12 @@ internal sealed class GroupNode
         var id = new byte[UniqueId.Length];
         connection.ExportKeyingMaterial("mosaik.group.bond.id"u8, Encoding.ASCII.GetBytes(connection.Alpn), id);
         await _world.DelayAsync(LongestHandshake);
-        if (connection.CloseInfo is null && IsCalmSince(LongestHandshake)
+        if (connection.CloseInfo is null && IsStableFor(LongestHandshake)
             && !_members.Values.Any(m => m.Handle.Bonds.Any(bond => bond.Id.AsSpan().SequenceEqual(id))))
             _world.Fail("one-bond", $"n{Index} keeps a connection with {_world.NameOf(connection.RemoteId)} that is no bond");
     }
 
-    private bool IsCalmSince(TimeSpan duration) => _troubles == 0 && _world.Now - _troubledUntil >= duration;
+    private bool IsStableFor(TimeSpan duration) => _activeFaults == 0 && _world.Now - _lastFaultEnd >= duration;
 
     /// <summary>Checks that a peer rejected a connection only for a reason that is possible between correct members.</summary>
     private void CheckRefusal(PeerId peer, TransportCloseInfo end)

@@ -11,7 +11,7 @@ internal sealed class GroupPlan
     private readonly TimeSpan _electionTimeout;
     private readonly TimeSpan _jitter;
     private readonly uint _maxMissed;
-    private readonly int[] _patience;
+    private readonly int[] _timeoutFactors;
 
     public GroupPlan(SimulationRandom random, int index, int nodes, bool hasTickets, bool isMixed, bool hasDisks = false)
     {
@@ -26,15 +26,15 @@ internal sealed class GroupPlan
         _jitter = Heartbeat * (Below(4) / 10.0);
         _maxMissed = (uint)Pick(4, 6, 10);
         _electionTimeout = Heartbeat * 2 + Duration(300, 1500);
-        _patience = [.. Enumerable.Range(0, nodes).Select(_ => Chance(0.15) ? 2 : 1)];
+        _timeoutFactors = [.. Enumerable.Range(0, nodes).Select(_ => Chance(0.15) ? 2 : 1)];
         ElectionJitter = Duration(150, 600);
         BootstrapDelay = Duration(100, 3000);
         CallTimeout = Duration(500, 3000);
         ReplacementDelay = _electionTimeout * 2 + Duration(0, 8000);
         Capacity = Chance(0.3) ? Pick(1, 3, 10) : 65_536;
         ReplayBatch = Chance(0.4) ? Pick(1, 2, 7) : 2000;
-        IsFat = Chance(0.2);
-        MaxCommandBytes = IsFat ? 30_000 : 400;
+        HasLargeCommands = Chance(0.2);
+        MaxCommandBytes = HasLargeCommands ? 30_000 : 400;
         MaxBatchBytes = Chance(0.3) ? Pick(1, 500, 5000) : 256 * 1024;
         MaxBatchCommands = Chance(0.3) ? Pick(1, 2, 5) : 4096;
         MaxBufferedBytes = Chance(0.2) ? Pick(1, 300, 3000) : 64L * 1024 * 1024;
@@ -57,7 +57,7 @@ internal sealed class GroupPlan
     public bool IsMixed { get; }
 
     /// <summary>The number of voters that may fail before they are replaced.</summary>
-    public int Budget => Voters - ((Voters / 2) + 1);
+    public int FailureBudget => Voters - ((Voters / 2) + 1);
 
     public IReadOnlyList<bool> IsMember { get; }
 
@@ -87,7 +87,7 @@ internal sealed class GroupPlan
     public int ReplayBatch { get; }
 
     /// <summary>Whether commands are so large that the buffers of the transport fill.</summary>
-    public bool IsFat { get; }
+    public bool HasLargeCommands { get; }
 
     /// <summary>Whether idempotent retries are enabled and used by clients.</summary>
     public bool IsRepeatable { get; }
@@ -127,7 +127,7 @@ internal sealed class GroupPlan
         };
         return new GroupOptions
         {
-            Consensus = consensus.Deprioritized(_patience[node]),
+            Consensus = consensus.Deprioritized(_timeoutFactors[node]),
             Safety = IsMajority ? Safety.Majority(Voters) : Safety.Available,
             Role = !IsMajority ? null : IsVoter(node) ? GroupRole.Voter : GroupRole.Learner,
             VoterReplacementDelay = ReplacementDelay + _electionTimeout,
@@ -148,7 +148,7 @@ internal sealed class GroupPlan
         + string.Join(' ', IsMember.Select((isMember, i) => isMember ? $"n{i}:{Preferences[i]}" : ""))
         + $", tickets {HasTickets}, heartbeat {Heartbeat.TotalMilliseconds} ms - {_jitter.TotalMilliseconds:0}, "
         + $"missed {_maxMissed}, election {_electionTimeout.TotalMilliseconds} + {ElectionJitter.TotalMilliseconds} ms "
-        + $"x {string.Join(' ', _patience)}, bootstrap {BootstrapDelay.TotalMilliseconds} ms, "
+        + $"x {string.Join(' ', _timeoutFactors)}, bootstrap {BootstrapDelay.TotalMilliseconds} ms, "
         + $"calls {CallTimeout.TotalMilliseconds} ms, replacement {ReplacementDelay.TotalMilliseconds} ms, "
         + $"capacity {Capacity}, replay {ReplayBatch}, command {MaxCommandBytes} B, batch {MaxBatchBytes} B / "
         + $"{MaxBatchCommands}, buffered {MaxBufferedBytes} B, pause {Pause.TotalMilliseconds} ms, {Handles} handles"

@@ -17,20 +17,20 @@ internal sealed class GroupsFaults(GroupsWorld world)
             ? [.. world.Nodes]
             : fault.Kind is FaultKind.OneWay or FaultKind.ConnectionLost ? [node, .. OthersOf(fault)] : [node];
         foreach (var one in disturbed)
-            one.BeginTrouble();
-        await HappenAsync(node, fault);
+            one.BeginFault();
+        await InjectAsync(node, fault);
         foreach (var one in disturbed)
-            one.EndTrouble();
+            one.EndFault();
     }
 
-    private async Task HappenAsync(GroupNode node, GroupFault fault)
+    private async Task InjectAsync(GroupNode node, GroupFault fault)
     {
         switch (fault.Kind)
         {
             case FaultKind.Partition or FaultKind.OneWay:
-                await _links.CutAsync(fault);
+                await _links.PartitionAsync(fault);
                 foreach (var member in world.Members)
-                    member.BondWatch.OnHealed();
+                    member.BondMonitor.OnHealed();
                 break;
             case FaultKind.ConnectionLost:
                 await BreakAsync(node, fault);
@@ -82,9 +82,9 @@ internal sealed class GroupsFaults(GroupsWorld world)
             case FaultKind.Revocation when world.Plan.HasTickets:
                 world.Faults.Count(fault.Kind);
                 world.Record(node.Index, "loses its ticket");
-                node.Network!.Discovery.ReplaceTicket(world.Welcome.Issue(fault.Duration / 2)); // the node is running
+                node.Network!.Discovery.ReplaceTicket(world.TicketIssuer.Issue(fault.Duration / 2)); // the node is running
                 await world.DelayAsync(fault.Duration);
-                node.Network.Discovery.ReplaceTicket(world.Welcome.Issue(null));
+                node.Network.Discovery.ReplaceTicket(world.TicketIssuer.Issue(null));
                 break;
             default:
                 break; // the group would not tolerate the fault, or the fault does not apply
@@ -94,11 +94,11 @@ internal sealed class GroupsFaults(GroupsWorld world)
     /// <summary>Makes the state machine throw at the next note. Only this group on this node may terminate.</summary>
     private async Task BreakMachineAsync(GroupNode node, SimulatedGroup group, Membership member, GroupFault fault)
     {
-        member.Break();
+        member.ScheduleFailure();
         await world.DelayAsync(fault.Duration);
         if (!member.IsBroken)
         {
-            member.Mend();
+            member.CancelFailure();
             return;
         }
 

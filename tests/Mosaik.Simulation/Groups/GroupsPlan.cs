@@ -28,7 +28,7 @@ internal sealed class GroupsPlan
             i => new GroupPlan(random.Stream($"group/{i}"), i, Nodes, HasTickets && i == 0, isMixed, hasDisks))];
         MaxLatency = Duration(1, 50);
         Loss = Chance(0.6) ? 0 : Below(30) / 1000.0;
-        StreamWindow = !Chance(0.3) ? WideWindow : Groups.Any(static g => g.IsFat) ? 30_000 : 3000;
+        StreamWindow = !Chance(0.3) ? WideWindow : Groups.Any(static g => g.HasLargeCommands) ? 30_000 : 3000;
         MaxChunkBytes = Chance(0.3) ? 100 : 65_536;
         HasDrift = Chance(0.4);
         Clocks = [.. Enumerable.Range(0, Nodes).Select(_ => HasDrift

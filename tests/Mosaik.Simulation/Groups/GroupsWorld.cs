@@ -12,10 +12,10 @@ namespace Mosaik.Simulation.Groups;
 internal sealed class GroupsWorld : NodeWorld
 {
     private const double ConvergenceSeconds = 60;
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly Dictionary<PeerId, int> _names = [];
-    private bool _isJudged;
+    private bool _isVerified;
 
     public GroupsWorld(ulong seed, bool isMixed, RunOptions options, bool hasDisks = false)
         : base(seed, options)
@@ -24,14 +24,14 @@ internal sealed class GroupsWorld : NodeWorld
         Transports.StreamWindow = Plan.StreamWindow;
         Transports.MaxChunkBytes = Plan.MaxChunkBytes;
         Transports.Links.Default = Links(Plan.MaxLatency, Plan.Loss);
-        Welcome = new Welcome(Time);
+        TicketIssuer = new SimulatedCredentials(Time);
         Groups = [.. Plan.Groups.Select(plan => new SimulatedGroup(this, plan))];
         Nodes = [.. Enumerable.Range(0, Plan.Nodes).Select(i => new GroupNode(this, i))];
     }
 
     public GroupsPlan Plan { get; }
 
-    public Welcome Welcome { get; }
+    public SimulatedCredentials TicketIssuer { get; }
 
     public IReadOnlyList<SimulatedGroup> Groups { get; }
 
@@ -40,7 +40,7 @@ internal sealed class GroupsWorld : NodeWorld
     public IEnumerable<Membership> Members => Groups.SelectMany(static group => group.Members);
 
     /// <summary>Records which node owns a peer id.</summary>
-    public void Introduce(PeerId id, int node) => _names[id] = node;
+    public void RegisterId(PeerId id, int node) => _names[id] = node;
 
     /// <summary>Returns the name of the node that has or had a peer id.</summary>
     public string NameOf(PeerId? id) =>
@@ -50,17 +50,17 @@ internal sealed class GroupsWorld : NodeWorld
     public GroupNode? NodeOf(PeerId id) => Nodes.FirstOrDefault(node => node.Id == id);
 
     /// <summary>Syncs a node's catalog with every other node, so that all have its current peer entry.</summary>
-    public Task MeetAllAsync(GroupNode node) =>
+    public Task SyncWithAllAsync(GroupNode node) =>
         Task.WhenAll(Nodes.Select(other => SyncAsync(node.Network, other.Network)));
 
     /// <summary>Whether each pair of members of a group is connected exactly once.</summary>
-    public bool HasOneConnectionPerBond() => Nodes.All(static node => node.SharesOnce) && Nodes.Sum(static node => node.OpenBonds)
+    public bool HasOneConnectionPerBond() => Nodes.All(static node => node.HasNoDuplicateConnections) && Nodes.Sum(static node => node.OpenBonds)
         == Groups.Sum(static group => group.Members.Count() * (group.Members.Count() - 1) / 2);
 
     /// <inheritdoc/>
     public override void OnError(string node, string message, Exception? exception)
     {
-        if (exception is not BrokenMachineException && !NodeDisk.IsOfCrash(exception))
+        if (exception is not BrokenMachineException && !NodeDisk.IsCausedByCrash(exception))
             base.OnError(node, message, exception);
     }
 
@@ -72,50 +72,50 @@ internal sealed class GroupsWorld : NodeWorld
         foreach (var node in Nodes)
             await node.StartAsync();
         foreach (var node in Plan.Loss > 0 ? Nodes : [])
-            node.BeginTrouble();
-        var meeting = Spawn("meeting", () => KeepInTouchAsync(Nodes.Count, i => Nodes[i].Network));
+            node.BeginFault();
+        var meeting = Spawn("meeting", () => IntroducePeriodicallyAsync(Nodes.Count, i => Nodes[i].Network));
         var watch = Spawn("watch", WatchAsync);
         var faults = new GroupsFaults(this);
-        Task[] troubles = [.. Plan.Faults.Select(fault => Spawn(fault.ToString(), () => faults.RunAsync(fault)))];
-        await Task.WhenAll(troubles);
+        Task[] injections = [.. Plan.Faults.Select(fault => Spawn(fault.ToString(), () => faults.RunAsync(fault)))];
+        await Task.WhenAll(injections);
         await DelayAsync(Plan.FaultsEnd - Now);
         Transports.Links.Heal();
         Transports.Links.Default = Links(Plan.MaxLatency, 0);
         IsQuiet = true;
         Record(0, "quiet");
         foreach (var node in Plan.Loss > 0 ? Nodes : [])
-            node.EndTrouble();
+            node.EndFault();
 
         // Wait until the bonds that the last fault broke have timed out.
         await DelayAsync(Groups.Max(static group => group.Plan.LongestSilence) * 1.1);
         await UntilAsync(
-            () => Groups.All(static group => group.IsAtRest()), ConvergenceSeconds, "convergence",
+            () => Groups.All(static group => group.HasConverged()), ConvergenceSeconds, "convergence",
             "all members of a group are online with one leader and bonded with each other");
         await DelayAsync(TimeSpan.FromSeconds(2));
         IsStopping = true;
         await ExpectAsync(meeting, 20, "RE-4", "the last sync has ended");
-        await JudgeAsync();
-        await new Encore(this).RunAsync();
-        _isJudged = true;
+        await VerifyAsync();
+        await new RecoveryScenarios(this).RunAsync();
+        _isVerified = true;
         await watch;
         foreach (var node in Nodes)
             await node.StopAsync();
         await CheckNothingIsLeftAsync();
     }
 
-    private async Task JudgeAsync()
+    private async Task VerifyAsync()
     {
         foreach (var member in Members.ToArray())
             await member.CheckServiceAsync();
         foreach (var group in Groups)
         {
-            await UntilAsync(group.IsEqual, 10, "convergence", $"all members of {group} have applied the same");
+            await UntilAsync(group.HasEqualStates, 10, "convergence", $"all members of {group} have applied the same");
             foreach (var member in group.Members)
-                member.CheckReversals();
+                member.CheckRollbacks();
             if (group.Members.FirstOrDefault() is { } any)
-                group.Ledger.Judge(any.Journal);
+                group.Ledger.Verify(any.Journal);
             group.CheckBonds();
-            group.CheckRoster();
+            group.CheckVoters();
             Record(0, "acknowledged", group.Ledger.Acknowledged);
             Record(0, "reads", group.Ledger.Reads);
         }
@@ -126,11 +126,11 @@ internal sealed class GroupsWorld : NodeWorld
 
     private async Task WatchAsync()
     {
-        while (!_isJudged)
+        while (!_isVerified)
         {
-            await DelayAsync(LookInterval);
+            await DelayAsync(CheckInterval);
             foreach (var member in Members.ToArray())
-                member.Look();
+                member.Check();
         }
     }
 }

@@ -20,20 +20,20 @@ internal sealed class LinkFaults(NodeWorld world, IReadOnlyList<IPAddress> hosts
     }
 
     /// <summary>Partitions the nodes for a while. A one-way fault blocks only the messages from one node to some others.</summary>
-    public async Task CutAsync(GroupFault fault)
+    public async Task PartitionAsync(GroupFault fault)
     {
         world.Faults.Count(fault.Kind);
         world.Record(fault.Node, fault.Kind == FaultKind.Partition ? "is cut off" : "one way", fault.Others);
         IPAddress[] others = [.. fault.OthersOf(hosts.Count).Select(i => hosts[i])];
         var isWide = fault.Kind == FaultKind.Partition && fault.Duration.Ticks / TimeSpan.TicksPerMillisecond % 2 == 0;
         IPAddress[] near = isWide ? [.. hosts.Except(others)] : [hosts[fault.Node]];
-        (IPAddress From, IPAddress To)[] ways = [.. from a in near from b in others select (a, b)];
+        (IPAddress From, IPAddress To)[] directions = [.. from a in near from b in others select (a, b)];
         if (fault.Kind == FaultKind.Partition)
-            ways = [.. ways, .. ways.Select(static way => (way.To, way.From))];
-        foreach ((var from, var to) in ways)
+            directions = [.. directions, .. directions.Select(static link => (link.To, link.From))];
+        foreach ((var from, var to) in directions)
             world.Transports.Links.Block(from, to);
         await world.DelayAsync(fault.Duration);
-        foreach ((var from, var to) in ways)
+        foreach ((var from, var to) in directions)
             world.Transports.Links.Unblock(from, to);
         world.Record(fault.Node, "healed", fault.Others);
     }

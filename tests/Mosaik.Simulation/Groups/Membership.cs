@@ -12,26 +12,26 @@ internal sealed class Membership
     private readonly Queue<Journal> _replaced = new();
     private readonly HashSet<Note> _reverted = [];
     private readonly List<Journal> _past = [];
-    private readonly MemberWatch _watch;
+    private readonly ConditionMonitor _conditions;
     private readonly bool _hasJoined;
     private readonly TimeSpan _joinedAt;
 
-    public Membership(GroupsWorld world, GroupNode node, SimulatedGroup group, int life)
+    public Membership(GroupsWorld world, GroupNode node, SimulatedGroup group, int generation)
     {
         _world = world;
-        (Node, Group, Life) = (node, group, life);
+        (Node, Group, Generation) = (node, group, generation);
         _joinedAt = world.Now;
         Journal = null!; // set by CreateJournal during Join
-        var options = group.Plan.OptionsOf(node.Index, node.Welcome);
+        var options = group.Plan.OptionsOf(node.Index, node.TicketValidator);
 
         // A member joins while its node runs.
         for (var i = 0; i < group.Plan.Handles; i++)
             _handles.Add(node.Network!.Groups.Join(group.Key, CreateJournal, options));
         _hasJoined = true;
-        _watch = new MemberWatch(world, this);
-        BondWatch = new BondWatch(world, this);
+        _conditions = new ConditionMonitor(world, this);
+        BondMonitor = new BondMonitor(world, this);
         Spawn("divergences", ReadDivergencesAsync);
-        Spawn("bonds", BondWatch.RunAsync);
+        Spawn("bonds", BondMonitor.RunAsync);
         for (var i = 0; i < _handles.Count; i++)
             Spawn($"client {i}", new Client(world, this, _handles[i], group.NextClient()).RunAsync);
         world.Record(node.Index, "joins", group.Plan.Index);
@@ -41,25 +41,25 @@ internal sealed class Membership
 
     public SimulatedGroup Group { get; }
 
-    public int Life { get; }
+    public int Generation { get; }
 
     /// <summary>A handle that stays open for the whole membership.</summary>
     public Group<Note, Question, Answer, Note> Handle => _handles[0];
 
     public Journal Journal { get; private set; }
 
-    public BondWatch BondWatch { get; }
+    public BondMonitor BondMonitor { get; }
 
     /// <summary>The number of times that the state machine was rebuilt.</summary>
     public int Rebuilds { get; private set; }
 
     /// <summary>Whether the member is leaving or has crashed, so that calls may fail.</summary>
-    public bool IsEnding { get; private set; }
+    public bool IsStopping { get; private set; }
 
     /// <summary>Whether the state machine has thrown.</summary>
     public bool IsBroken { get; private set; }
 
-    public bool IsRunning => !IsEnding && !IsBroken;
+    public bool IsRunning => !IsStopping && !IsBroken;
 
     /// <summary>Whether the member has been running for more than a second.</summary>
     public bool IsSettled => IsRunning && _world.Now - _joinedAt > TimeSpan.FromSeconds(1);
@@ -67,11 +67,11 @@ internal sealed class Membership
     public bool HasCrashed { get; private set; }
 
     /// <summary>Whether the state machine will throw at the next note.</summary>
-    public bool IsDoomed { get; private set; }
+    public bool FailsOnNextApply { get; private set; }
 
-    public void Break() => IsDoomed = true;
+    public void ScheduleFailure() => FailsOnNextApply = true;
 
-    public void Mend() => IsDoomed = false;
+    public void CancelFailure() => FailsOnNextApply = false;
 
     /// <summary>Starts a task that must complete when the member terminates.</summary>
     public void Spawn(string what, Func<Task> body) => _loops.Add(_world.Spawn($"{what} of {this}", body));
@@ -79,27 +79,27 @@ internal sealed class Membership
     /// <summary>Called before the state machine applies a note.</summary>
     public void BeforeApply()
     {
-        if (!IsDoomed)
+        if (!FailsOnNextApply)
             return;
         IsBroken = true;
         throw new BrokenMachineException();
     }
 
     /// <summary>Called a few times per second.</summary>
-    public void Look()
+    public void Check()
     {
         if (!IsRunning)
             return;
         if (Node.IsPaused)
         {
-            BondWatch.Forget();
+            BondMonitor.ResetTimers();
             return;
         }
 
         if (!Group.Plan.IsMajority && Handle.Committed.Value != Journal.Last)
             _world.Fail("state-is-log", $"{this} has committed {Handle.Committed} and applied {Journal.Last}");
-        _watch.Look();
-        BondWatch.Look();
+        _conditions.Check();
+        BondMonitor.Check();
     }
 
     /// <summary>Checks that acknowledged notes have been applied on this member at their assigned indexes.</summary>
@@ -137,7 +137,7 @@ internal sealed class Membership
             _loops.Add(new Client(_world, this, handle, Group.NextClient()).CallAllAsync());
 
         // Return while some calls are in flight.
-        await _world.DelayAsync(_world.Plan.MaxLatency * (Life % 3 / 2.0));
+        await _world.DelayAsync(_world.Plan.MaxLatency * (Generation % 3 / 2.0));
     }
 
     /// <summary>Closes all handles: the last one leaves the group.</summary>
@@ -145,11 +145,11 @@ internal sealed class Membership
     {
         if (IsRunning)
         {
-            IsEnding = true;
+            IsStopping = true;
             await CallAsync();
         }
 
-        IsEnding = true;
+        IsStopping = true;
         _world.Record(Node.Index, "leaves", Group.Plan.Index);
         while (_handles.Count > 1)
         {
@@ -174,38 +174,38 @@ internal sealed class Membership
     }
 
     /// <summary>Called before the member's node stops.</summary>
-    public void BeginEnd(bool isCrash)
+    public void OnNodeStopping(bool isCrash)
     {
-        IsEnding = true;
+        IsStopping = true;
         HasCrashed = isCrash;
     }
 
     /// <summary>Checks that all waits complete after the node has stopped or the state machine has failed.</summary>
     public async Task EndAsync()
     {
-        IsEnding = true;
+        IsStopping = true;
         await _world.ExpectAsync(Task.WhenAll(_loops), 5, "RE-4", $"everything that waits for {this} has ended");
-        await _watch.EndAsync();
-        await BondWatch.EndAsync();
+        await _conditions.EndAsync();
+        await BondMonitor.EndAsync();
         if (Handle.State != GroupState.Terminated || Handle.IsOnline || Handle.Leader is not null || Handle.IsLeader
             || Handle.Bonds.Count > 0)
             _world.Fail("RE-4", $"after its end: {Describe()}");
         if ((Handle.Completion.IsFaulted != IsBroken && !(HasCrashed && _world.Plan.HasDisks)) || !Handle.Completion.IsCompleted)
             _world.Fail("RE-4", $"{this} has ended, machine failed: {IsBroken}; its task is {Handle.Completion.Status}");
-        CheckReversals();
+        CheckRollbacks();
         await _world.ExpectAsync(ReadDivergencesAsync(), 0.01, "RE-4", $"{this} has no more reversals to tell");
         await CheckLateCallAsync(Handle, isClosed: false);
     }
 
     /// <summary>Checks that every rollback was reported. Call it after the faults have healed.</summary>
-    public void CheckReversals()
+    public void CheckRollbacks()
     {
         if (_replaced.Count > 0)
             _world.Fail("commits-stay", $"{this} took back committed notes {_replaced.Count} times without a word");
     }
 
     /// <inheritdoc/>
-    public override string ToString() => $"n{Node.Index}/g{Group.Plan.Index}.{Life}";
+    public override string ToString() => $"n{Node.Index}/g{Group.Plan.Index}.{Generation}";
 
     /// <summary>Describes the member for failure messages.</summary>
     public string Describe() =>
@@ -215,11 +215,11 @@ internal sealed class Membership
 
     /// <summary>Draining the calls and changing the voter set take a few round trips. During a fault, half the shutdown timeout is the limit.</summary>
     private double LongestHandoverSeconds =>
-        _world.Nodes.All(static node => node.IsCalm) ? 1 : (new NetworkOptions().ShutdownTimeout.TotalSeconds / 2) + 0.1;
+        _world.Nodes.All(static node => node.IsStable) ? 1 : (new NetworkOptions().ShutdownTimeout.TotalSeconds / 2) + 0.1;
 
     /// <summary>Under faults, a leadership transfer may take 1 s in Majority (docs/protocol/groups.md#leadership-transfer), and the departure 0.5 s.</summary>
     private double LongestLeaveSeconds =>
-        _world.Nodes.All(static node => node.IsCalm) ? 0.45 : Group.Plan.IsMajority ? 1.6 : 1.1;
+        _world.Nodes.All(static node => node.IsStable) ? 0.45 : Group.Plan.IsMajority ? 1.6 : 1.1;
 
     private async Task WhenHandedOverAsync() =>
         await Handle.When.Status.WaitAsync(static status => status.Core.Departure == DeparturePhase.Final, CancellationToken.None);
@@ -264,7 +264,7 @@ internal sealed class Membership
         await foreach (var divergence in Handle.DivergencesAsync())
         {
             for (long i = 0; i < divergence.Missed; i++)
-                Forget(_replaced.Dequeue(), 0);
+                MarkRolledBack(_replaced.Dequeue(), 0);
             if (!_replaced.TryDequeue(out var old))
             {
                 _world.Fail("commits-stay", $"{this} tells of a reversal that never was: {divergence}");
@@ -279,11 +279,11 @@ internal sealed class Membership
                     + $"{divergence.From} to {divergence.To}, " + string.Join(',', divergence.Lost));
             }
 
-            Forget(old, divergence.To.Index.Value);
+            MarkRolledBack(old, divergence.To.Index.Value);
         }
     }
 
-    private void Forget(Journal old, ulong kept) =>
+    private void MarkRolledBack(Journal old, ulong kept) =>
         _reverted.UnionWith(old.Lines.Skip(old.Count(kept)).Select(static line => line.Note));
 }
 

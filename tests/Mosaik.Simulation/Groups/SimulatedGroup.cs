@@ -29,7 +29,7 @@ internal sealed class SimulatedGroup
 
     /// <summary>Whether the group uses Majority and all its voters are running.</summary>
     private bool HasAllVoters => Plan.IsMajority
-        && Members.Count(m => Plan.IsVoter(m.Node.Index) && !m.IsDoomed && m.Handle.When.RosterComplete().IsMet)
+        && Members.Count(m => Plan.IsVoter(m.Node.Index) && !m.FailsOnNextApply && m.Handle.When.RosterComplete().IsMet)
             == Plan.Voters;
 
     /// <summary>Returns a node's membership, or null if it is not a member.</summary>
@@ -49,14 +49,14 @@ internal sealed class SimulatedGroup
             return true;
         if (HasAllVoters)
             _lost = 0;
-        if (_lost >= Plan.Budget)
+        if (_lost >= Plan.FailureBudget)
             return false;
         _lost++;
         return true;
     }
 
     /// <summary>Whether all members are online, bonded and authorized, and the voter set is complete.</summary>
-    public bool IsAtRest() => IsOnline() && HasAllBonds() && Members.All(
+    public bool HasConverged() => IsOnline() && HasAllBonds() && Members.All(
         static m => m.Handle.When.RosterComplete().IsMet && m.Handle.When.Authorized().IsMet);
 
     /// <summary>Whether one member leads, and all others follow it with its log.</summary>
@@ -78,7 +78,7 @@ internal sealed class SimulatedGroup
     }
 
     /// <summary>Whether all members have applied the same log.</summary>
-    public bool IsEqual()
+    public bool HasEqualStates()
     {
         Membership[] members = [.. Members];
         return Array.TrueForAll(members, m =>
@@ -104,7 +104,7 @@ internal sealed class SimulatedGroup
     }
 
     /// <summary>Checks that all members agree on the voters and know their own role. The group must have converged.</summary>
-    public void CheckRoster()
+    public void CheckVoters()
     {
         foreach (var member in Members)
         {

@@ -10,7 +10,7 @@ namespace Mosaik.Simulation.Groups;
 internal sealed record Submission(Membership Member, Note[] Notes, long Order, bool IsExecute)
 {
     /// <summary>Whether the call is retried until it succeeds, so that later calls may overtake it.</summary>
-    public bool IsRepeated { get; init; }
+    public bool IsRetried { get; init; }
 
     /// <summary>The log indexes of the notes, if the call succeeded.</summary>
     public LogRange? Assigned { get; set; }

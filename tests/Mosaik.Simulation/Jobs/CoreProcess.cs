@@ -154,9 +154,9 @@ internal sealed class CoreProcess : IJobProcess
             return;
         }
 
-        if (_session.NextCommand <= Now)
+        if (_session.NextCommandAt <= Now)
             Send(_session.TakeCommand(Now));
-        var next = Math.Min(_session.NextCommand.Ticks, deadline.Ticks);
+        var next = Math.Min(_session.NextCommandAt.Ticks, deadline.Ticks);
         var wait = (TimeSpan.FromTicks(Math.Clamp(next - Now.Ticks, 0, TimeSpan.TicksPerSecond)) / _clockRate) + TimeSpan.FromMilliseconds(1);
         if (_wakeAt > _world.Loop.Now && _wakeAt <= _world.Loop.Now + wait + TimeSpan.FromMilliseconds(1))
             return;

@@ -154,9 +154,9 @@ internal sealed class CoresWorld
         }
 
         Ledger.CheckEnd([.. JobReports.Dead(Table, null, int.MaxValue).Select(static row => (row.Group, BitConverter.ToInt32(row.Payload), row.Error.Length > 0))]);
-        var purge = new JobCommand(Table.Sessions.Stamp(0, 1), new("", 0, 1, []), new(0, 0, []), [], [], [new(Verb.Remove, "", 0, "")], []);
+        var purge = new JobCommand(Table.Sessions.CreateCommandNumber(0, 1), new("", 0, 1, []), new(0, 0, []), [], [], [new(Verb.Remove, "", 0, "")], []);
         Table.Apply(purge, Time);
-        Table.Apply(purge with { Number = Table.Sessions.Stamp(0, 2) }, Time + JobLimits.DelayMs);
+        Table.Apply(purge with { Number = Table.Sessions.CreateCommandNumber(0, 2) }, Time + JobLimits.DelayMs);
         Ledger.Check(Table.Bytes == 0, "an empty queue has no bytes", Table.Bytes);
         _isOver = true;
     }

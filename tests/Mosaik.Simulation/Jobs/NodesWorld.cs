@@ -39,7 +39,7 @@ internal sealed class NodesWorld : NodeWorld
 
     public override void OnError(string node, string message, Exception? exception)
     {
-        if (_lastEvent != DeadLetterEvent && !NodeDisk.IsOfCrash(exception) && !(Faults[FaultKind.FullDisk] > 0 && exception is StorageException { Problem: StorageProblem.Full }))
+        if (_lastEvent != DeadLetterEvent && !NodeDisk.IsCausedByCrash(exception) && !(Faults[FaultKind.FullDisk] > 0 && exception is StorageException { Problem: StorageProblem.Full }))
             base.OnError(node, message, exception);
     }
 

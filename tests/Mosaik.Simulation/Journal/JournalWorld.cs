@@ -13,7 +13,7 @@ namespace Mosaik.Simulation.Journal;
 /// </summary>
 internal sealed class JournalWorld
 {
-    private const int Lives = 6;
+    private const int Starts = 6;
 
     private static readonly GroupId Group = GroupId.From("journal");
     private static readonly SegmentSizes Sizes = new(5 * JournalBlock.Size, 12 * JournalBlock.Size) { LargeBatch = JournalBlock.Size };
@@ -24,7 +24,7 @@ internal sealed class JournalWorld
     private readonly Incarnation _incarnation;
 
     // Every state whose write was attempted, in order, and the index of the last one that was flushed.
-    private readonly List<Memory> _written = [Memory.None];
+    private readonly List<MemberState> _written = [MemberState.None];
     private int _flushed;
     private ulong _value;
     private bool _hasInstalled;
@@ -39,10 +39,10 @@ internal sealed class JournalWorld
 
     public void Run()
     {
-        for (var life = 0; life < Lives; life++)
+        for (var start = 0; start < Starts; start++)
         {
             _disk.OperationsLeft = _plan.NextBelow(3) == 0 ? 1 + _plan.NextBelow(60) : int.MaxValue;
-            if (!Live())
+            if (!RunProcess())
                 return;
             _disk.FailsNextFlush = false;
             _disk.OperationsLeft = int.MaxValue;
@@ -50,7 +50,7 @@ internal sealed class JournalWorld
             {
                 _loop.Faults.Count(FaultKind.PowerCut);
                 _loop.Record(0, "power cut");
-                _disk.Cut();
+                _disk.LosePower();
             }
             else
             {
@@ -61,7 +61,7 @@ internal sealed class JournalWorld
     }
 
     /// <summary>Runs one process. Returns false when the run is over.</summary>
-    private bool Live()
+    private bool RunProcess()
     {
         var log = new InMemoryLogStore();
         JournalFiles files;
@@ -81,7 +81,7 @@ internal sealed class JournalWorld
 
         using (files)
         {
-            var now = Memory.Of(restored, log);
+            var now = MemberState.Of(restored, log);
             Check(now);
             if (!Work(files, log, now))
                 return true;
@@ -89,7 +89,7 @@ internal sealed class JournalWorld
         }
     }
 
-    private void Check(Memory now)
+    private void Check(MemberState now)
     {
         var at = _written.FindLastIndex(m => m.Equals(now));
         if (at < _flushed)
@@ -100,7 +100,7 @@ internal sealed class JournalWorld
     }
 
     /// <summary>Makes random writes. Returns false if a disk operation failed.</summary>
-    private bool Work(JournalFiles files, InMemoryLogStore log, Memory now)
+    private bool Work(JournalFiles files, InMemoryLogStore log, MemberState now)
     {
         try
         {
@@ -128,7 +128,7 @@ internal sealed class JournalWorld
     }
 
     /// <summary>Writes one batch that truncates and appends entries, and changes the term and the vote.</summary>
-    private Memory Change(JournalFiles files, InMemoryLogStore log, Memory now)
+    private MemberState Change(JournalFiles files, InMemoryLogStore log, MemberState now)
     {
         var batch = new JournalBatch();
         var entries = now.Entries.ToList();
@@ -155,30 +155,30 @@ internal sealed class JournalWorld
     }
 
     /// <summary>Takes a snapshot at a committed entry, and compacts the log up to it.</summary>
-    private Memory Save(JournalFiles files, InMemoryLogStore log, Memory now)
+    private MemberState Save(JournalFiles files, InMemoryLogStore log, MemberState now)
     {
         var at = Math.Max((int)log.Available.Start.Value, 1 + _plan.NextBelow(now.Committed));
-        return at > now.Committed ? now : GoOn(files, log, now, at);
+        return at > now.Committed ? now : Checkpoint(files, log, now, at);
     }
 
     /// <summary>Replaces the local state with another member's snapshot.</summary>
-    private Memory Install(JournalFiles files, InMemoryLogStore log, Memory now)
+    private MemberState Install(JournalFiles files, InMemoryLogStore log, MemberState now)
     {
         _hasInstalled = true;
         List<(ulong, ulong)> entries = [.. now.Entries.Take(now.Committed)];
         for (var count = 1 + _plan.NextBelow(50); count > 0; count--)
             entries.Add((now.Term + 1, ++_value));
         log.ResetTo(new LogCursor(new Term(now.Term + 1), new LogIndex((ulong)entries.Count)));
-        return GoOn(files, log, now with { Entries = entries, Committed = entries.Count, Term = now.Term + 1, Vote = null }, entries.Count);
+        return Checkpoint(files, log, now with { Entries = entries, Committed = entries.Count, Term = now.Term + 1, Vote = null }, entries.Count);
     }
 
-    private Memory GoOn(JournalFiles files, InMemoryLogStore log, Memory next, int at)
+    private MemberState Checkpoint(JournalFiles files, InMemoryLogStore log, MemberState next, int at)
     {
         var cursor = new LogCursor(new Term(next.Entries[at - 1].Term), new LogIndex((ulong)at));
         var rest = new JournalBatch();
         rest.StartAfterSnapshot(cursor);
         for (var i = at; i < next.Entries.Count; i++)
-            rest.Append(new LogIndex((ulong)i + 1), new Term(next.Entries[i].Term), Memory.BytesOf(next.Entries[i].Value));
+            rest.Append(new LogIndex((ulong)i + 1), new Term(next.Entries[i].Term), MemberState.BytesOf(next.Entries[i].Value));
         log.PrunePrefix(cursor.Index);
         return Write(next with { Vote = VoteOf(++_value) }, memory =>
         {
@@ -191,7 +191,7 @@ internal sealed class JournalWorld
         });
     }
 
-    private Memory Write(Memory next, Action<Memory> write)
+    private MemberState Write(MemberState next, Action<MemberState> write)
     {
         _written.Add(next);
         write(next);
@@ -203,7 +203,7 @@ internal sealed class JournalWorld
     {
         for (var i = (int)log.Last.Index.Value; i < entries.Count; i++)
         {
-            var bytes = Memory.BytesOf(entries[i].Value);
+            var bytes = MemberState.BytesOf(entries[i].Value);
             batch.Append(log.Append(new Term(entries[i].Term), bytes), new Term(entries[i].Term), bytes);
         }
     }
@@ -234,7 +234,7 @@ internal sealed class JournalWorld
         try
         {
             using var again = JournalFiles.Open(_disk.Root, Group, _incarnation, _loop.Random.Stream("salt"), log, out var restored, Sizes);
-            if (!Memory.Of(restored, log).Equals(last))
+            if (!MemberState.Of(restored, log).Equals(last))
                 throw new InvariantViolationException("damage is noticed", $"a flipped bit in {where} gives another memory");
         }
         catch (JournalDamagedException e) when (where.Contains(".log", StringComparison.Ordinal) || _hasInstalled)

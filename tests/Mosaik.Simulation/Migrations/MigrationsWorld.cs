@@ -25,7 +25,7 @@ internal sealed class MigrationsWorld(ulong seed, RunOptions options) : NodeWorl
 
     public override void OnError(string node, string message, Exception? exception)
     {
-        if (!NodeDisk.IsOfCrash(exception) && !(_isMistyped && _lastEvent == StoppedEvent))
+        if (!NodeDisk.IsCausedByCrash(exception) && !(_isMistyped && _lastEvent == StoppedEvent))
             base.OnError(node, message, exception);
     }
 

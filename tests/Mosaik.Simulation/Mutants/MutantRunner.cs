@@ -10,15 +10,15 @@ namespace Mosaik.Simulation.Mutants;
 internal sealed class MutantRunner
 {
     // Detects infinite loops: a normal run passes mutation sites a few hundred thousand times.
-    private const long MostUses = 50_000_000;
+    private const long MaxUses = 50_000_000;
 
-    private readonly PlantedSwitch _planted;
+    private readonly MutantSwitch _switch;
     private readonly Lock _gate = new();
     private readonly List<SeedSearch> _open;
 
-    private MutantRunner(PlantedSwitch planted, IEnumerable<SeedSearch> searches)
+    private MutantRunner(MutantSwitch mutantSwitch, IEnumerable<SeedSearch> searches)
     {
-        _planted = planted;
+        _switch = mutantSwitch;
         // Start the slowest work first. Mutants without a known seed are the slowest.
         _open = [.. searches.OrderByDescending(static search => search.ExpectedMilliseconds)];
     }
@@ -32,7 +32,7 @@ internal sealed class MutantRunner
     /// <param name="threads">How many seeds run at a time.</param>
     public static int Run(IReadOnlyList<Mutation> mutations, string known, bool records, int seeds, ulong from, int threads)
     {
-        if (PlantedSwitch.Find() is not { } planted)
+        if (MutantSwitch.Find() is not { } mutantSwitch)
         {
             Console.Error.WriteLine(
                 "nothing is planted in this build: use eng/mutation/run, which makes a copy of the source that has the bugs");
@@ -44,13 +44,13 @@ internal sealed class MutantRunner
         var last = KnownSeed.ReadAll(known).Where(static bug => Worlds.Find(bug.Value.World) is not null).ToDictionary(StringComparer.Ordinal);
         List<SeedSearch> all = [.. mutations.Select(m => new SeedSearch(m, last.GetValueOrDefault(m.Name), seeds, from))];
         Console.WriteLine($"{"",-4} {"mutant",-34} {"rule",-22} {"seeds",6} {"time",7}  invariant and world");
-        Workers.Run(threads, new MutantRunner(planted, all).Work());
-        var found = all.FindAll(static s => s.Shown is not null);
+        Workers.Run(threads, new MutantRunner(mutantSwitch, all).Work());
+        var found = all.FindAll(static s => s.DetectingSeed is not null);
         found = [.. found.Except(FailingWithoutMutant(found.Where(s => records || !s.WasKnown), threads))];
         if (records)
         {
             KnownSeed.WriteAll(known, found
-                .Select(s => (s.Mutation.Name, s.WasKnown ? last[s.Mutation.Name] : s.Shown!))); // each search has found a seed
+                .Select(s => (s.Mutation.Name, s.WasKnown ? last[s.Mutation.Name] : s.DetectingSeed!))); // each search has found a seed
         }
         else if (all.Count(static s => !s.WasKnown) is > 0 and var searched)
         {
@@ -66,7 +66,7 @@ internal sealed class MutantRunner
     private static ConcurrentBag<SeedSearch> FailingWithoutMutant(IEnumerable<SeedSearch> found, int threads)
     {
         var failing = new ConcurrentBag<SeedSearch>();
-        var runs = found.GroupBy(static s => (s.Shown!.World, s.Shown.Seed)); // each search has found a seed
+        var runs = found.GroupBy(static s => (s.DetectingSeed!.World, s.DetectingSeed.Seed)); // each search has found a seed
         Workers.Run(threads, runs.Select(run => new Action(() =>
         {
             if (Worlds.Find(run.Key.World)?.Run(run.Key.Seed, RunOptions.Default).Violation is not { } violation)
@@ -99,10 +99,10 @@ internal sealed class MutantRunner
     private void Try(SeedSearch search, Attempt tried)
     {
         var watch = Stopwatch.StartNew();
-        _planted.Select(search.Mutation.Number, MostUses);
+        _switch.Select(search.Mutation.Number, MaxUses);
         var result = Worlds.Find(tried.World)!.Run(tried.Seed, RunOptions.Default); // Run has validated the name
-        var hits = _planted.Hits;
-        _planted.Select(0, 0);
+        var hits = _switch.Hits;
+        _switch.Select(0, 0);
         lock (_gate)
         {
             search.End(tried, result, hits, watch.Elapsed);
@@ -113,14 +113,14 @@ internal sealed class MutantRunner
 
     private static string Describe(SeedSearch search)
     {
-        const int Shown = 100;
+        const int MaxDetailLength = 100;
         var worlds = string.Join(' ', search.Mutation.Worlds);
-        var detail = $"{search.Shown?.World} 0x{search.Shown?.Seed:x}: {search.Violation?.Detail}".ReplaceLineEndings(" ");
+        var detail = $"{search.DetectingSeed?.World} 0x{search.DetectingSeed?.Seed:x}: {search.Violation?.Detail}".ReplaceLineEndings(" ");
         var what = search.Violation is { } violation
-            ? $"{violation.Invariant,-12} {(detail.Length > Shown ? detail[..Shown] : detail)}"
+            ? $"{violation.Invariant,-12} {(detail.Length > MaxDetailLength ? detail[..MaxDetailLength] : detail)}"
             : $"NOT CAUGHT by {search.Searched} seeds of {worlds}, its code ran {search.Hits} times";
         return string.Create(CultureInfo.InvariantCulture,
             $"{(search.Violation is null ? "FAIL" : "ok"),-4} {search.Mutation.Name,-34} {search.Mutation.Rule,-22} "
-            + $"{(search.WasKnown ? "known" : search.Searched),6} {search.Took.TotalSeconds,6:f1}s  {what}");
+            + $"{(search.WasKnown ? "known" : search.Searched),6} {search.Elapsed.TotalSeconds,6:f1}s  {what}");
     }
 }

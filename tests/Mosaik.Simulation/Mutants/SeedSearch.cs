@@ -10,15 +10,15 @@ internal sealed class SeedSearch(Mutation mutation, KnownSeed? known, int seeds,
     private const int Known = -1;
 
     private int _next = known is null ? 0 : Known;
-    private Catch? _caught;
+    private Detection? _detection;
 
     public Mutation Mutation => mutation;
 
     /// <summary>The seed that detected the mutant, or null.</summary>
-    public KnownSeed? Shown => _caught?.Seed;
+    public KnownSeed? DetectingSeed => _detection?.Seed;
 
     /// <summary>Whether the known seed detected the mutant.</summary>
-    public bool WasKnown => _caught?.Number == Known;
+    public bool WasKnown => _detection?.Number == Known;
 
     /// <summary>How many seeds are being tried.</summary>
     public int Running { get; private set; }
@@ -27,22 +27,22 @@ internal sealed class SeedSearch(Mutation mutation, KnownSeed? known, int seeds,
     public int ExpectedMilliseconds => known?.Milliseconds ?? int.MaxValue;
 
     /// <summary>Whether another seed is to be tried.</summary>
-    public bool HasMore => _caught is null && _next < seeds;
+    public bool HasMore => _detection is null && _next < seeds;
 
     /// <summary>Whether the search has finished, with or without detecting the mutant.</summary>
     public bool IsOver => !HasMore && Running == 0;
 
     /// <summary>The number of seeds searched, up to and including the detecting seed.</summary>
-    public int Searched => (_caught?.Number ?? _next - 1) + 1;
+    public int Searched => (_detection?.Number ?? _next - 1) + 1;
 
     /// <summary>The total duration of all attempts.</summary>
-    public TimeSpan Took { get; private set; }
+    public TimeSpan Elapsed { get; private set; }
 
     /// <summary>How often the changed code ran.</summary>
     public long Hits { get; private set; }
 
     /// <summary>The violation that the mutant caused, or null.</summary>
-    public Violation? Violation => _caught?.Violation;
+    public Violation? Violation => _detection?.Violation;
 
     /// <summary>The next seed to try.</summary>
     public Attempt Begin()
@@ -57,16 +57,16 @@ internal sealed class SeedSearch(Mutation mutation, KnownSeed? known, int seeds,
     /// <summary>
     /// Records the result of an attempt. If several detect the mutant, the lowest attempt number wins, regardless of completion order.
     /// </summary>
-    public void End(Attempt tried, RunResult result, long hits, TimeSpan took)
+    public void End(Attempt attempt, RunResult result, long hits, TimeSpan took)
     {
         Running--;
-        Took += took;
+        Elapsed += took;
         Hits += hits;
-        if (result.Violation is { } violation && tried.Number < (_caught?.Number ?? int.MaxValue))
-            _caught = new Catch(tried.Number, new KnownSeed(tried.World, tried.Seed, (int)took.TotalMilliseconds), violation);
+        if (result.Violation is { } violation && attempt.Number < (_detection?.Number ?? int.MaxValue))
+            _detection = new Detection(attempt.Number, new KnownSeed(attempt.World, attempt.Seed, (int)took.TotalMilliseconds), violation);
     }
 
-    private sealed record Catch(int Number, KnownSeed Seed, Violation Violation);
+    private sealed record Detection(int Number, KnownSeed Seed, Violation Violation);
 }
 
 /// <summary>A seed that is tried.</summary>

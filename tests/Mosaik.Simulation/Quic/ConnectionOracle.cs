@@ -15,10 +15,10 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
 {
     private const int Levels = 3;
     private const int ProbesPerTimeout = 2;
-    private readonly List<Numbers> _spaces = [];
+    private readonly List<NumberSpace> _spaces = [];
     private int _probesAllowed;
-    private bool _hasNewsOfCarrier;
-    private bool _hasNews;
+    private bool _hasNewAckOnActivePath;
+    private bool _hasNewAck;
     private TimeSpan _oldKeysUntil = TimeSpan.MinValue;
 
     /// <summary>The observed side of the connection, once known.</summary>
@@ -31,7 +31,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     public TimeSpan? LastReceived { get; private set; }
 
     /// <summary>The simulation time at which the peer last acknowledged an outstanding packet.</summary>
-    public TimeSpan LastNewsAt { get; private set; }
+    public TimeSpan LastNewAckAt { get; private set; }
 
     public override void PacketSent(TimeSpan now, EncryptionLevel level, uint path, ulong packetNumber, int size, bool ackEliciting)
     {
@@ -69,7 +69,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
             if (frame.Type == FrameType.PathResponse && world.Relay is not null)
                 AllowProbe();
             if (frame.Type is FrameType.AddAddress or FrameType.ReachOut)
-                node.OnNamed(frame.Address);
+                node.OnAdvertised(frame.Address);
             if (world.Loop.IsLogging && frame.Type is >= FrameType.PathAbandon or FrameType.PathChallenge or FrameType.PathResponse)
                 world.Loop.Log($"n{node.Index} {Role}   {frame.Type} {frame.Path}");
             if (frame.Type == FrameType.NewConnectionId && !(frame.SequenceNumber < NewestId?.Sequence))
@@ -78,7 +78,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
                 CheckWithinWindow(level, path, packetNumber);
             if (world.Loop.IsLogging && frame.Type is FrameType.Ack)
                 world.Loop.Log($"n{node.Index} {Role}   acknowledged up to {frame.LargestAcknowledged}");
-            if (frame.Type is FrameType.Ack or FrameType.AckEcn && End is { Offence: null })
+            if (frame.Type is FrameType.Ack or FrameType.AckEcn && End is { InjectedFault: null })
                 CheckAcknowledged(level, frame);
         }
     }
@@ -89,7 +89,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
             world.Loop.Log($"n{node.Index} {Role} dropped {size} B: {reason}");
         // After the first key update there is only one older generation, and packet numbers below 128 are unambiguous however late they
         // arrive, so decryption must succeed.
-        if (reason == PacketDropReason.AuthenticationFailed && !world.IsDamaged && now < _oldKeysUntil
+        if (reason == PacketDropReason.AuthenticationFailed && !world.IsCorrupted && now < _oldKeysUntil
             && End?.Core is { OneRttKeys.ReadGeneration: 1, PathSlots.IsEmpty: true } core && core.Recovery[PacketSpaceId.Application].Received.Largest < 128)
         {
             Fail("packets are authentic", "an authentic packet from before a key update was not opened");
@@ -104,11 +104,11 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     /// <summary>Checks that a new acknowledgement resets the probe timeout backoff (RFC 9002 §6.2.1).</summary>
     public void CheckProbeTimer()
     {
-        if (_hasNewsOfCarrier && End?.Core is { IsHandshakeConfirmed: true, State: ConnectionState.Open, Recovery.ProbeTimeoutCount: > 0 and var count })
+        if (_hasNewAckOnActivePath && End?.Core is { IsHandshakeConfirmed: true, State: ConnectionState.Open, Recovery.ProbeTimeoutCount: > 0 and var count })
             Fail("congestion is respected", $"the probe timer is still doubled {count} times after an acknowledgement");
-        if (_hasNews)
-            LastNewsAt = world.Loop.Now;
-        _hasNews = _hasNewsOfCarrier = false;
+        if (_hasNewAck)
+            LastNewAckAt = world.Loop.Now;
+        _hasNewAck = _hasNewAckOnActivePath = false;
     }
 
     public override void KeyUpdated(TimeSpan now, EncryptionLevel level, bool write, ulong generation)
@@ -155,9 +155,9 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
             {
                 if (Contains(known, number))
                     break;   // ranges grow at their upper end
-                var isNews = End!.Core.PathOf(path)?.Loss[(PacketSpaceId)(int)level].Sent.IsOutstanding(number) == true;   // the caller checked End
-                _hasNews |= isNews;
-                _hasNewsOfCarrier |= isNews && End.Core.ActivePath.Id == path;
+                var isNewAck = End!.Core.PathOf(path)?.Loss[(PacketSpaceId)(int)level].Sent.IsOutstanding(number) == true;   // the caller checked End
+                _hasNewAck |= isNewAck;
+                _hasNewAckOnActivePath |= isNewAck && End.Core.ActivePath.Id == path;
                 if (!End!.PeerOracles.Any(peer => Contains(peer.Of(level, path).Received, number)))   // the caller checked End
                     Fail("only received is acknowledged", $"packet {number} of {level} is acknowledged and was never received");
                 if (number == 0)
@@ -171,7 +171,7 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     /// Records a packet that exceeds the congestion window and is not one of the two probes per timeout and space. Path validation and MTU
     /// probes may do that; the receiver's oracle checks the contents.
     /// </summary>
-    private void NoteInFlight(Numbers numbers, uint path, ulong packetNumber, bool ackEliciting)
+    private void NoteInFlight(NumberSpace numbers, uint path, ulong packetNumber, bool ackEliciting)
     {
         if (End?.Core.PathOf(path)?.Loss is not { } loss || !ackEliciting)
             return;
@@ -193,16 +193,16 @@ internal sealed class ConnectionOracle(QuicWorld world, QuicNode node, bool isCl
     private void Fail(string invariant, string detail) =>
         throw new InvariantViolationException(invariant, $"n{node.Index} {Role}: {detail}");
 
-    private Numbers Of(EncryptionLevel level, uint path)
+    private NumberSpace Of(EncryptionLevel level, uint path)
     {
         var index = (int)level + (int)path;     // only the last level has several paths
         while (_spaces.Count <= index)
-            _spaces.Add(new Numbers());
+            _spaces.Add(new NumberSpace());
         return _spaces[index];
     }
 
     /// <summary>The recorded state of one packet number space.</summary>
-    private sealed class Numbers
+    private sealed class NumberSpace
     {
         public int Timeouts;
 

@@ -8,7 +8,7 @@ internal sealed partial class QuicEnd
     private const string Invariant = "paths are found and kept";
 
     /// <summary>Checks after every turn that data does not stay on an unresponsive path while another path is healthy.</summary>
-    public void CheckCarrier()
+    public void CheckActivePath()
     {
         if (!core.IsOpen || !core.IsHandshakeConfirmed || core.UnansweredProbes <= PathManager.SuspectProbeTimeouts)
             return;
@@ -22,7 +22,7 @@ internal sealed partial class QuicEnd
     /// <summary>Checks that both sides of an idle connection have the same paths, and connection ids for each.</summary>
     private void CheckPaths(QuicEnd server)
     {
-        Require(Books() == server.Books(), Invariant, $"its paths are {Books()}, those of the server {server.Books()}");
+        Require(DescribePaths() == server.DescribePaths(), Invariant, $"its paths are {DescribePaths()}, those of the server {server.DescribePaths()}");
         foreach (var end in (ReadOnlySpan<QuicEnd>)[this, server])
         {
             foreach (var slot in end.Core.PathSlots)
@@ -36,8 +36,8 @@ internal sealed partial class QuicEnd
         if (!conversation.Plan.IsFinal)
             return;
         Require(!QuicNode.IsRelayed(core.Path.Remote), Invariant, "it is still relayed");
-        Require(core.PathSlots.ToArray().Count(static slot => slot.Path is not null) == 2, Invariant, $"not one path and one in reserve: {Books()}");
+        Require(core.PathSlots.ToArray().Count(static slot => slot.Path is not null) == 2, Invariant, $"not one path and one in reserve: {DescribePaths()}");
     }
 
-    private string Books() => string.Join(' ', core.PathSlots.ToArray().Select(static slot => slot.Path is null ? $"{slot.Id}" : $"[{slot.Id}]"));
+    private string DescribePaths() => string.Join(' ', core.PathSlots.ToArray().Select(static slot => slot.Path is null ? $"{slot.Id}" : $"[{slot.Id}]"));
 }

@@ -68,7 +68,7 @@ internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation
             case ConnectionEventKind.Connected:
                 OnConnected();
                 break;
-            case ConnectionEventKind.Stream when Offence is null:
+            case ConnectionEventKind.Stream when InjectedFault is null:
                 OnStreamEvent(e.Stream);
                 break;
             case ConnectionEventKind.Closed:
@@ -80,7 +80,7 @@ internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation
                 core.Dispose();
                 break;
         }
-        if (!IsClosed && Offence is null)
+        if (!IsClosed && InjectedFault is null)
             CheckBuffers();
     }
 
@@ -121,7 +121,7 @@ internal sealed partial class QuicEnd(QuicWorld world, Conversation conversation
         // What was received before the close is readable after it.
         foreach (var stream in _streams)
             Read(stream);
-        world.Judge.Check(this, core.CloseInfo!);   // Closed is raised after CloseInfo is set
+        world.CloseChecker.Check(this, core.CloseInfo!);   // Closed is raised after CloseInfo is set
         if (isServer && core.CloseInfo is { Kind: QuicCloseKind.Application, IsRemote: true, Code: DoneCode })
             CheckAllArrived();
     }

@@ -13,9 +13,9 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? rela
 {
     private readonly SimulationRandom _random = loop.Random.Stream("net");
     private readonly Dictionary<IPEndPoint, QuicNode> _nodesByAddress = [];
-    private readonly TimeSpan[,] _lineFreeAt = new TimeSpan[plan.Nodes.Count, plan.Nodes.Count];
+    private readonly TimeSpan[,] _linkFreeAt = new TimeSpan[plan.Nodes.Count, plan.Nodes.Count];
     private readonly int[,] _sent = new int[plan.Nodes.Count, plan.Nodes.Count];
-    private readonly HashSet<(IPEndPoint Inside, IPEndPoint Outside)> _openWays = [];
+    private readonly HashSet<(IPEndPoint Inside, IPEndPoint Outside)> _natMappings = [];
 
     private bool IsFaulty => loop.Now < plan.FaultsEnd;
 
@@ -31,8 +31,8 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? rela
     {
         loop.Record(source.Index, "send", (ulong)to.Port, bytes);
         if (relay is not null)
-            _openWays.Add((from, to));
-        if (Find(to) is not { } destination || (IsFaulty && IsLostOnItsWay(source.Index, QuicNode.IsRelayed(to))))
+            _natMappings.Add((from, to));
+        if (Find(to) is not { } destination || (IsFaulty && IsLostOnPath(source.Index, QuicNode.IsRelayed(to))))
             return;
         var link = plan.Link;
         var isInitial = IsInitial(bytes);
@@ -52,11 +52,11 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? rela
     private static bool IsInitial(ReadOnlySpan<byte> bytes) =>
         PacketHeader.TryParse(bytes, 0, out var header) && header.Type == PacketType.Initial;
 
-    private bool IsLostOnItsWay(int source, bool isRelayed)
+    private bool IsLostOnPath(int source, bool isRelayed)
     {
         if (relay is null)
             return false;
-        if (!relay.Outages.Any(o => o.IsOfRelay == isRelayed && (o.Source ?? source) == source && o.From <= loop.Now && loop.Now < o.To))
+        if (!relay.Outages.Any(o => o.AffectsRelay == isRelayed && (o.Source ?? source) == source && o.From <= loop.Now && loop.Now < o.To))
             return isRelayed && Chance(relay.Loss, FaultKind.Loss);
         loop.Faults.Count(FaultKind.Partition);
         return true;
@@ -64,12 +64,12 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? rela
 
     private bool IsLost(int source, int destination, int length)
     {
-        foreach (var blockade in plan.Blockades)
+        foreach (var outage in plan.LinkOutages)
         {
-            if (blockade.Source == source && blockade.Destination == destination
-                && blockade.From <= loop.Now && loop.Now < blockade.To)
+            if (outage.Source == source && outage.Destination == destination
+                && outage.From <= loop.Now && loop.Now < outage.To)
             {
-                loop.Faults.Count(blockade.IsPartition ? FaultKind.Partition : FaultKind.OneWay);
+                loop.Faults.Count(outage.IsPartition ? FaultKind.Partition : FaultKind.OneWay);
                 return true;
             }
         }
@@ -96,7 +96,7 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? rela
         if (flipped)
             copy[_random.NextBelow((ulong)copy.Length)] ^= (byte)(1 << (int)_random.NextBelow(8));
         var datagram = new Datagram(from, to, copy, ecn, flipped);
-        loop.Schedule(departure + (relay is not null && QuicNode.IsRelayed(to) ? Delay() * relay.Slowness : Delay()), () => Arrive(datagram));
+        loop.Schedule(departure + (relay is not null && QuicNode.IsRelayed(to) ? Delay() * relay.LatencyFactor : Delay()), () => Arrive(datagram));
     }
 
     private void Arrive(Datagram datagram)
@@ -104,7 +104,7 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? rela
         // The node may have changed its address while the datagram was in flight.
         if (Find(datagram.To) is not { } node)
             return;
-        if (relay?.HasRouter[node.Index] == true && !QuicNode.IsRelayed(datagram.To) && !_openWays.Contains((datagram.To, datagram.From)))
+        if (relay?.IsBehindNat[node.Index] == true && !QuicNode.IsRelayed(datagram.To) && !_natMappings.Contains((datagram.To, datagram.From)))
         {
             loop.Faults.Count(FaultKind.OneWay);
             return;
@@ -120,7 +120,7 @@ internal sealed class QuicNetwork(EventLoop loop, QuicPlan plan, RelayPlan? rela
         var bandwidth = plan.Link.Bandwidth;
         if (bandwidth == 0)
             return true;
-        ref var free = ref _lineFreeAt[source, destination];
+        ref var free = ref _linkFreeAt[source, destination];
         if (free < loop.Now)
             free = loop.Now;
         var queued = (free - loop.Now).TotalSeconds * bandwidth;

@@ -50,7 +50,7 @@ internal sealed class QuicNode
         Core = new QuicEndpointCore(_settings);
     }
 
-    public static IPEndPoint Nobody { get; } = IPEndPoint.Parse("10.99.0.1:9");
+    public static IPEndPoint UnreachableAddress { get; } = IPEndPoint.Parse("10.99.0.1:9");
 
     public int Index { get; }
 
@@ -80,14 +80,14 @@ internal sealed class QuicNode
     public static bool IsRelayed(IPEndPoint address) => address.Port == RelayPort;
 
     /// <summary>Advertises the node's current addresses to its peers.</summary>
-    public void TellAddresses()
+    public void AdvertiseAddresses()
     {
         if (_world.Relay is not { } relay)
             return;
         foreach (var connection in Core.Connections)
             (connection.Listener as QuicEnd)?.Oracle.AllowProbe();
-        Core.SetOwnAddresses(LocalNow, relay.NamesMore[Index] ? [Nobody, Address, SecondAddress] : [Address]);
-        Poke();
+        Core.SetOwnAddresses(LocalNow, relay.AdvertisesExtraAddresses[Index] ? [UnreachableAddress, Address, SecondAddress] : [Address]);
+        ScheduleTurn();
     }
 
     /// <summary>Starts a connection to a node.</summary>
@@ -109,7 +109,7 @@ internal sealed class QuicNode
     }
 
     /// <summary>Schedules a turn for the current instant.</summary>
-    public void Poke() => WakeAt(_world.Loop.Now);
+    public void ScheduleTurn() => WakeAt(_world.Loop.Now);
 
     /// <summary>Changes the port (NAT rebinding) or the whole address (a move to another network).</summary>
     public void ChangeAddress(bool isOtherNetwork)
@@ -120,7 +120,7 @@ internal sealed class QuicNode
             isOtherNetwork ? IPAddress.Parse($"10.1.{_addressNumber}.{Index + 1}") : Address.Address, Address.Port + _addressNumber);
         _world.Network.Attach(Address, this);
         if (_world.Relay is not null)
-            _world.Loop.Schedule(isOtherNetwork ? _world.Loop.Now : new[] { _world.Loop.Now + TimeSpan.FromSeconds(1), _world.FaultsEnd }.Min(), TellAddresses);
+            _world.Loop.Schedule(isOtherNetwork ? _world.Loop.Now : new[] { _world.Loop.Now + TimeSpan.FromSeconds(1), _world.FaultsEnd }.Min(), AdvertiseAddresses);
         if (!isOtherNetwork)
             return;   // a node is not notified of a NAT rebinding
         foreach (var connection in Core.Connections.ToArray())
@@ -128,7 +128,7 @@ internal sealed class QuicNode
             (connection.Listener as QuicEnd)?.Oracle.AllowProbe();
             connection.OnNetworkChanged(LocalNow);
         }
-        Poke();
+        ScheduleTurn();
     }
 
     /// <summary>Simulates a crash and a restart with the same identity but no connection state.</summary>
@@ -142,7 +142,7 @@ internal sealed class QuicNode
         }
         _inbox.Clear();
         Core = new QuicEndpointCore(_settings);
-        TellAddresses();
+        AdvertiseAddresses();
     }
 
     /// <summary>The peer proved that it receives at the address (RFC 9000 §8.1, §8.2).</summary>
@@ -155,7 +155,7 @@ internal sealed class QuicNode
     }
 
     /// <summary>Records an address that the peer advertised. Small path challenges may be sent to it.</summary>
-    public void OnNamed(IPEndPoint address) => AccountOf(address).IsNamed = true;
+    public void OnAdvertised(IPEndPoint address) => AccountOf(address).IsAdvertised = true;
 
     private EndpointSettings CreateSettings(byte[] seed)
     {
@@ -265,7 +265,7 @@ internal sealed class QuicNode
         if (_world.Relay is not null)
         {
             foreach (var connection in Core.Connections)
-                (connection.Listener as QuicEnd)?.CheckCarrier();
+                (connection.Listener as QuicEnd)?.CheckActivePath();
         }
         if (Core.NextTimeout is { } deadline)
             WakeAt(ToGlobal(deadline));
@@ -282,7 +282,7 @@ internal sealed class QuicNode
         _source = datagram.From;
         _newestOracle = null;
         _world.PacketsOpened = 0;
-        _world.IsDamaged = datagram.IsFlipped;
+        _world.IsCorrupted = datagram.IsFlipped;
         var outcome = Core.HandleDatagram(
             LocalNow, new PathAddress(datagram.From, datagram.To.Address), datagram.Ecn, datagram.Bytes,
             out var connection);
@@ -300,7 +300,7 @@ internal sealed class QuicNode
         for (var at = 0; at < transmit.Length; at += transmit.SegmentSize)
         {
             var length = Math.Min(transmit.SegmentSize, transmit.Length - at);
-            account.Sent += account.IsNamed && length == PathSet.SmallestUsefulDatagram ? 0 : length;
+            account.Sent += account.IsAdvertised && length == PathSet.SmallestUsefulDatagram ? 0 : length;
             if (!account.IsValidated && account.Sent > AmplificationFactor * account.Received)
             {
                 throw new InvariantViolationException("no amplification", $"n{Index} sent {account.Sent} bytes to {transmit.Path.Remote}, "
@@ -356,6 +356,6 @@ internal sealed class QuicNode
 
         public bool IsValidated { get; set; }
 
-        public bool IsNamed { get; set; }
+        public bool IsAdvertised { get; set; }
     }
 }

@@ -85,7 +85,7 @@ internal sealed record LinkPlan
 }
 
 /// <summary>A time during which datagrams from one node do not reach another.</summary>
-internal sealed record Blockade(TimeSpan From, TimeSpan To, int Source, int Destination, bool IsPartition);
+internal sealed record LinkOutage(TimeSpan From, TimeSpan To, int Source, int Destination, bool IsPartition);
 
 /// <summary>One connection to make, and what is sent over it.</summary>
 internal sealed record DialPlan(int Client, int Server, TimeSpan At, ulong Script)
@@ -102,8 +102,8 @@ internal sealed record DialPlan(int Client, int Server, TimeSpan At, ulong Scrip
     /// <summary>Neither end reads before this time, so that windows fill up.</summary>
     public TimeSpan ReadsFrom { get; init; }
 
-    /// <summary>The index in <see cref="Offences"/> of the violation to inject at the end, or null for none.</summary>
-    public int? Offence { get; init; }
+    /// <summary>The index in <see cref="ProtocolFaults"/> of the violation to inject at the end, or null for none.</summary>
+    public int? ProtocolFaultIndex { get; init; }
 }
 
 /// <summary>A change of a node's port (NAT rebinding) or of its whole address (a move to another network).</summary>
@@ -112,8 +112,8 @@ internal sealed record AddressChange(TimeSpan At, int Node, bool IsOtherNetwork)
 /// <summary>A client's migration to the server's other address or to an unreachable address.</summary>
 /// <param name="At">The time of the migration.</param>
 /// <param name="Client">Selects one of the clients that are open at that time.</param>
-/// <param name="IsToNobody">Whether the target is unreachable.</param>
-internal sealed record Move(TimeSpan At, int Client, bool IsToNobody);
+/// <param name="ToUnreachable">Whether the target is unreachable.</param>
+internal sealed record Migration(TimeSpan At, int Client, bool ToUnreachable);
 
 /// <summary>
 /// The faults of one run, drawn from the seed's random stream <c>plan</c>. Swarm testing (ISSTA 2012): each kind of fault is enabled with
@@ -141,13 +141,13 @@ internal sealed class QuicPlan
                 Lingers = Chance(0.5),
             });
         }
-        Blockades = DrawBlockades(count);
+        LinkOutages = DrawLinkOutages(count);
         // Either clients or servers change their address, not both: peers that move at the same time lose each other.
         var serversMove = Chance(0.3);
         AddressChanges = [.. Times(0.5, 10).Select(at => new AddressChange(at, Below(count), Chance(0.3)))
             .Where(change => !dials.Exists(dial => change.Node == (serversMove ? dial.Client : dial.Server)))];
         Restarts = [.. Times(0.15, 2).Select(at => (at, Node: Below(count)))];
-        FaultsEnd = Blockades.Select(static blockade => blockade.To)
+        FaultsEnd = LinkOutages.Select(static outage => outage.To)
             .Concat(AddressChanges.Select(static change => change.At))
             .Concat(Restarts.Select(static restart => restart.At))
             .Append(Duration(2000, 20_000)).Max();
@@ -161,10 +161,10 @@ internal sealed class QuicPlan
                 Script = dial.Script ^ 0x5555,
                 IsFinal = true,
                 Lingers = Chance(0.5),
-                Offence = Chance(0.5) ? Below(Offences.All.Count) : null,
+                ProtocolFaultIndex = Chance(0.5) ? Below(ProtocolFaults.All.Count) : null,
             }),
         ];
-        Moves = [.. Times(0.5, 8).Select(at => new Move(at, Below(1000), Chance(0.3)))];
+        Migrations = [.. Times(0.5, 8).Select(at => new Migration(at, Below(1000), Chance(0.3)))];
     }
 
     public IReadOnlyList<NodePlan> Nodes { get; }
@@ -173,13 +173,13 @@ internal sealed class QuicPlan
 
     public IReadOnlyList<DialPlan> Dials { get; }
 
-    public IReadOnlyList<Blockade> Blockades { get; }
+    public IReadOnlyList<LinkOutage> LinkOutages { get; }
 
     public IReadOnlyList<AddressChange> AddressChanges { get; }
 
     public IReadOnlyList<(TimeSpan At, int Node)> Restarts { get; }
 
-    public IReadOnlyList<Move> Moves { get; }
+    public IReadOnlyList<Migration> Migrations { get; }
 
     /// <summary>The end of the fault phase. The deadlines for completing all conversations start here.</summary>
     public TimeSpan FaultsEnd { get; }
@@ -228,11 +228,11 @@ internal sealed class QuicPlan
         Bandwidth = Chance(0.3) ? LogUniform(50_000, 50_000_000) : 0,
     };
 
-    private List<Blockade> DrawBlockades(int nodes)
+    private List<LinkOutage> DrawLinkOutages(int nodes)
     {
-        var blockades = new List<Blockade>();
+        var outages = new List<LinkOutage>();
         if (!Chance(0.5))
-            return blockades;
+            return outages;
         for (var i = 1 + Below(3); i > 0; i--)
         {
             var from = Duration(1, 10_000);
@@ -247,11 +247,11 @@ internal sealed class QuicPlan
             var source = Below(nodes);
             var destination = (source + 1 + Below(nodes - 1)) % nodes;
             var both = Chance(0.5);
-            blockades.Add(new Blockade(from, from + length, source, destination, both));
+            outages.Add(new LinkOutage(from, from + length, source, destination, both));
             if (both)
-                blockades.Add(new Blockade(from, from + length, destination, source, both));
+                outages.Add(new LinkOutage(from, from + length, destination, source, both));
         }
-        return blockades;
+        return outages;
     }
 
     private IEnumerable<TimeSpan> Times(double probability, int most)

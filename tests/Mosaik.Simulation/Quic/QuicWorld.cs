@@ -46,7 +46,7 @@ internal sealed class QuicWorld
     private static readonly TimeSpan QuietPhase = TimeSpan.FromSeconds(100);
 
     // A separate deadline for conversations whose readers stall for up to 200 s. They must not delay the others.
-    private static readonly TimeSpan LongestReaders = TimeSpan.FromSeconds(300);
+    private static readonly TimeSpan StalledReaderDeadline = TimeSpan.FromSeconds(300);
 
     private readonly QuicPlan _plan;
     private readonly List<Conversation> _conversations = [];
@@ -61,14 +61,14 @@ internal sealed class QuicWorld
         Workload = loop.Random.Stream("workload");
         Network = new QuicNetwork(loop, _plan, Relay);
         var keys = loop.Random.Stream("keys");
-        Judge = new CloseJudge(this);
+        CloseChecker = new CloseChecker(this);
         Nodes = [.. _plan.Nodes.Select((node, index) => new QuicNode(this, index, node, keys))];
         foreach (var node in Nodes)
         {
             Network.Attach(node.Address, node);
             Network.Attach(node.SecondAddress, node);
             Network.Attach(node.RelayAddress, node);
-            node.TellAddresses();
+            node.AdvertiseAddresses();
         }
     }
 
@@ -83,7 +83,7 @@ internal sealed class QuicWorld
 
     public IReadOnlyList<QuicNode> Nodes { get; }
 
-    public CloseJudge Judge { get; }
+    public CloseChecker CloseChecker { get; }
 
     /// <summary>When the last fault is over.</summary>
     public TimeSpan FaultsEnd => _plan.FaultsEnd;
@@ -92,7 +92,7 @@ internal sealed class QuicWorld
     public int PacketsOpened { get; set; }
 
     /// <summary>Whether the current datagram was corrupted in transit.</summary>
-    public bool IsDamaged { get; set; }
+    public bool IsCorrupted { get; set; }
 
     private bool IsOver => _dialsLeft == 0 && Loop.Now >= _plan.FaultsEnd
         && _conversations.TrueForAll(static conversation => conversation.IsOver)
@@ -107,7 +107,7 @@ internal sealed class QuicWorld
             return;
         if (!IsOver)
             throw new InvariantViolationException("ends are explained", "nothing is left to happen and conversations are open: " + DescribeOpen());
-        _conversations.ForEach(Judge.CheckCompleted);
+        _conversations.ForEach(CloseChecker.CheckCompleted);
         foreach (var node in Nodes)
         {
             if (node.Buffers.Outstanding != 0)
@@ -166,24 +166,24 @@ internal sealed class QuicWorld
                 Nodes[node].Restart();
             });
         }
-        foreach (var move in _plan.Moves.Where(move => move.At < _plan.FaultsEnd))
-            Loop.Schedule(move.At, () => Move(move));
+        foreach (var move in _plan.Migrations.Where(move => move.At < _plan.FaultsEnd))
+            Loop.Schedule(move.At, () => Migrate(move));
         Loop.Schedule(_plan.FaultsEnd, static () => { });
         Loop.Schedule(_plan.FaultsEnd + QuietPhase, () => RequireEnd(QuietPhase, static dial => dial.ReadsFrom == TimeSpan.Zero));
-        Loop.Schedule(_plan.FaultsEnd + LongestReaders, () => RequireEnd(LongestReaders, static _ => true));
+        Loop.Schedule(_plan.FaultsEnd + StalledReaderDeadline, () => RequireEnd(StalledReaderDeadline, static _ => true));
     }
 
-    private void Move(Move move)
+    private void Migrate(Migration move)
     {
         List<QuicEnd> clients = [.. _conversations.Select(static conversation => conversation.Client).OfType<QuicEnd>()
             .Where(static end => end is { IsClosed: false, IsOver: false })];
         if (clients.Count > 0)
-            clients[move.Client % clients.Count].Move(move.IsToNobody);
+            clients[move.Client % clients.Count].Migrate(move.ToUnreachable);
     }
 
-    private void RequireEnd(TimeSpan after, Func<DialPlan, bool> isMeant)
+    private void RequireEnd(TimeSpan after, Func<DialPlan, bool> filter)
     {
-        if (_conversations.Exists(conversation => !conversation.IsOver && isMeant(conversation.Plan)))
+        if (_conversations.Exists(conversation => !conversation.IsOver && filter(conversation.Plan)))
             throw new InvariantViolationException("ends are explained", $"{after.TotalSeconds} s after the last fault: " + DescribeOpen());
     }
 
@@ -215,7 +215,7 @@ internal sealed class QuicWorld
         _conversations.Add(conversation);
         _byClientId.Add(core.LocalIds[0].AsUInt64, conversation);
         Loop.Record(client.Index, "dial", dial.Script);
-        client.Poke();
+        client.ScheduleTurn();
     }
 
     /// <summary>Returns a stream size that can be transferred within the quiet phase, given the windows and the bandwidth.</summary>

@@ -123,10 +123,10 @@ internal sealed record RaftLimits(
     long MaxEntryBytes, long ReplayAnswerBytes)
 {
     /// <summary>How long a voter must be absent to be replaced, or 30 s if replacement is disabled.</summary>
-    public TimeSpan Patience => IsReplacing ? VoterReplacementDelay : TimeSpan.FromSeconds(30);
+    public TimeSpan AbsenceTimeout => ReplacesAbsentVoters ? VoterReplacementDelay : TimeSpan.FromSeconds(30);
 
     /// <summary>Whether absence alone causes a voter to be replaced.</summary>
-    public bool IsReplacing => VoterReplacementDelay != Timeout.InfiniteTimeSpan;
+    public bool ReplacesAbsentVoters => VoterReplacementDelay != Timeout.InfiniteTimeSpan;
 
     public static RaftLimits Draw(SimulationRandom random) => new(
         Any(random, 1, 2, 3, 5, 2000, 2000),

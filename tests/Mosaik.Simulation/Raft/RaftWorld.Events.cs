@@ -15,7 +15,7 @@ internal sealed partial class RaftWorld
 
     private void TakeStep()
     {
-        CutChangeOff();
+        IsolateDuringConfigChange();
         var u = _random.NextDouble();
         if (u < 0.72)
             DeliverOne();
@@ -26,11 +26,11 @@ internal sealed partial class RaftWorld
         else if (u < 0.91)
             HeartbeatOne();
         else if (u < 0.92)
-            PassSome();
+            AdvanceOneClock();
         else if (u < 0.925)
             ChangeNode();
         else if (u < 0.94)
-            RepeatOne();
+            InjectUnusualMessage();
         else if (u < 0.985 && _plan.Faults != RaftFaults.None)
             ChangeBond(isLoss: u < 0.957);
         else if (u >= 0.985 && _plan.Faults == RaftFaults.Restarts)
@@ -38,7 +38,7 @@ internal sealed partial class RaftWorld
     }
 
     // Occasionally isolates a leader that has an uncommitted voter set change.
-    private void CutChangeOff()
+    private void IsolateDuringConfigChange()
     {
         if (!_plan.IsMajority || _plan.Faults == RaftFaults.None)
             return;
@@ -54,28 +54,28 @@ internal sealed partial class RaftWorld
 
     private void DeliverOne()
     {
-        var loaded = _cluster.Loaded;
-        if (loaded.Count == 0)
+        var pending = _cluster.PendingLinks;
+        if (pending.Count == 0)
             return;
-        (var from, var to) = loaded[_random.NextBelow(loaded.Count)];
+        (var from, var to) = pending[_random.NextBelow(pending.Count)];
         if (_cluster[to].Core.IsCatchingUp && _random.NextBelow(4) == 0)
-            _cluster.Hear(from, to);
+            _cluster.DeliverPartial(from, to);
         if (_random.NextBelow(6) == 0)
-            TakeTurn(_cluster[to], loaded);
+            TakeTurn(_cluster[to], pending);
         else
             _cluster.Deliver(from, to, 1);
     }
 
     // Batches several inputs (messages and calls) into one turn, before the node sends anything.
-    private void TakeTurn(ClusterNode node, IReadOnlyList<(string From, string To)> loaded)
+    private void TakeTurn(ClusterNode node, IReadOnlyList<(string From, string To)> pending)
     {
         List<ClusterEvent> events = [];
-        string[] sources = [.. loaded.Where(l => l.To == node.Name).Select(l => l.From)];
+        string[] sources = [.. pending.Where(l => l.To == node.Name).Select(l => l.From)];
         for (var i = 2 + _random.NextBelow(4); i > 0; i--)
         {
             if (_random.NextBelow(6) == 0 && _plan.Style != RaftStyle.Newcomer)
-                events.Add(_cluster.Calling(node.Name, SubmitMode.Execute, NextCommands(1)));
-            else if (_cluster.Arriving(sources[_random.NextBelow(sources.Length)], node.Name) is { } message)
+                events.Add(_cluster.SubmitEvent(node.Name, SubmitMode.Execute, NextCommands(1)));
+            else if (_cluster.DequeueEvent(sources[_random.NextBelow(sources.Length)], node.Name) is { } message)
                 events.Add(message);
         }
 
@@ -123,21 +123,21 @@ internal sealed partial class RaftWorld
     }
 
     // Advances one clock, so that requests expire, catch-ups retry, and lost voters are replaced.
-    private void PassSome()
+    private void AdvanceOneClock()
     {
         var node = Any(_cluster.Nodes)!;
         var time = _random.NextBelow(4) == 0
-            ? _plan.Limits.Patience : TimeSpan.FromMilliseconds(_random.NextBelow(1500));
-        if (time < _plan.Limits.Patience)
-            _cluster.Pass(node.Name, time);
+            ? _plan.Limits.AbsenceTimeout : TimeSpan.FromMilliseconds(_random.NextBelow(1500));
+        if (time < _plan.Limits.AbsenceTimeout)
+            _cluster.Advance(node.Name, time);
         else if (node.IsLeader && _plan.IsMajority)
-            PassUnderLead(node);
+            AdvanceWithHeartbeats(node);
     }
 
     // Lets the leader's replacement delay elapse while its bonded followers keep responding.
-    private void PassUnderLead(ClusterNode leader, TimeSpan? time = null, Action? meanwhile = null)
+    private void AdvanceWithHeartbeats(ClusterNode leader, TimeSpan? time = null, Action? meanwhile = null)
     {
-        var left = time ?? _plan.Limits.Patience;
+        var left = time ?? _plan.Limits.AbsenceTimeout;
         while (left > TimeSpan.Zero && leader.IsLeader && !IsOver)
         {
             _cluster.Heartbeat(leader.Name);
@@ -177,7 +177,7 @@ internal sealed partial class RaftWorld
             if (_plan.Faults == RaftFaults.Restarts && _random.NextBelow(4) == 0)
                 RestartOne(Any(_cluster.Nodes)!);
             if (_random.NextBelow(6) == 0 && Any(_cluster.Leaders) is { } leader && _plan.IsMajority)
-                PassUnderLead(leader);
+                AdvanceWithHeartbeats(leader);
             int[] lengths = [5, 15, 40];
             var length = lengths[_random.NextBelow(lengths.Length)];
             for (var i = 0; i < length && !IsOver; i++)
@@ -207,12 +207,12 @@ internal sealed partial class RaftWorld
 
     private void TakeMeshStep()
     {
-        CutChangeOff();
+        IsolateDuringConfigChange();
         var u = _random.NextDouble();
         if (u < 0.64)
             DeliverOne();
         else if (u < 0.66)
-            RepeatOne();
+            InjectUnusualMessage();
         else if (u < 0.70)
             TimeOutOne();
         else if (u < 0.76)
@@ -222,11 +222,11 @@ internal sealed partial class RaftWorld
         else if (u < 0.97)
             HeartbeatOne();
         else
-            PassSome();
+            AdvanceOneClock();
     }
 
     // An established group's commits must survive a joining node, and the return of an isolated member that wrote nothing.
-    private void RunNewcomer()
+    private void RunLateJoin()
     {
         foreach (var node in _cluster.Nodes)
             node.Machine.Preference = LeadershipPreference.Normal;
@@ -246,42 +246,42 @@ internal sealed partial class RaftWorld
         Commit(1 + _random.NextBelow(5));
         if (_random.NextBelow(4) == 0)
         {
-            LeadAgain(established);
+            RestartLeaderAlone(established);
             return;
         }
 
         var isMember = _plan.Nodes >= 3 && _random.NextBelow(2) == 0;
-        ClusterNode stranger;
+        ClusterNode joiner;
         if (isMember)
         {
-            stranger = Any(_cluster.Nodes.Where(n => !n.IsLeader))!;
-            _cluster.Isolate(stranger.Name);
+            joiner = Any(_cluster.Nodes.Where(n => !n.IsLeader))!;
+            _cluster.Isolate(joiner.Name);
         }
         else
         {
-            stranger = _cluster.Start("late", Configure);
+            joiner = _cluster.Start("late", Configure);
         }
 
-        _cluster.TimeOut(stranger.Name);
+        _cluster.TimeOut(joiner.Name);
         for (var i = isMember ? 0 : _random.NextBelow(4); i > 0; i--)
         {
-            _cluster.Feed(stranger.Name, NextCommands(1));
+            _cluster.Feed(joiner.Name, NextCommands(1));
         }
 
-        if (isMember && stranger.Core.Term > Term.One)
+        if (isMember && joiner.Core.Term > Term.One)
             Commit(1 + _random.NextBelow(4));
         _cluster.Mesh();
         for (var i = 0; i < 200; i++)
             DeliverOne();
         var leader = _cluster.Converge();
         var isShorter = !isMember && established.Count > 3;
-        if ((isMember || isShorter) && !established.All(leader.Commanded.Contains))
+        if ((isMember || isShorter) && !established.All(leader.LoggedCommands.Contains))
             throw new InvariantViolationException("established", $"entries of the established members are gone; {_cluster}");
     }
 
     // The leader restarts and elects itself before it reconnects, in the term in which the others still follow its previous process. The
     // new process lacks their committed entries.
-    private void LeadAgain(List<string> established)
+    private void RestartLeaderAlone(List<string> established)
     {
         if (Any(_cluster.Leaders) is not { IsPlain: false } leader || _plan.Plain > 0 || _plan.Nodes < 3)
             return;
@@ -292,7 +292,7 @@ internal sealed partial class RaftWorld
         _cluster.Mesh();
         for (var i = 0; i < 100; i++)
             DeliverOne();
-        if (!established.All(_cluster.Converge().Commanded.Contains))
+        if (!established.All(_cluster.Converge().LoggedCommands.Contains))
             throw new InvariantViolationException("established", $"what was established is gone with its leader; {_cluster}");
     }
 }

@@ -8,21 +8,21 @@ namespace Mosaik.Simulation.Raft;
 // Cases that correct members never cause, tested on a separate process outside the cluster.
 internal sealed partial class RaftWorld
 {
-    private const int MostReadsOfOne = 4096;
+    private const int MaxReadsPerMember = 4096;
 
     private void Probe()
     {
         if (!_plan.IsMajority)
             return;
         if (_extra.NextBelow(2) == 0)
-            RefuseLateFounding();
+            RejectLateBootstrapEntry();
         else
             FloodWithReads();
     }
 
     private ClusterNode StartAlone(ClusterNode peer, int voters)
     {
-        var settings = peer.Settings with { Self = Strangers(peer)[^1].PeerId, Voters = voters, IsVoter = true };
+        var settings = peer.Settings with { Self = UnknownMembers(peer)[^1].PeerId, Voters = voters, IsVoter = true };
         var node = new ClusterNode("alone", settings, _extra.Stream("alone"));
         node.Core.Start(node.Now, node.Effects);
         node.BondUp(peer.Member, isExtended: true, isVoter: false);
@@ -31,12 +31,12 @@ internal sealed partial class RaftWorld
     }
 
     // A bootstrap entry is valid only at index 1, even if the log has no other voter set.
-    private void RefuseLateFounding()
+    private void RejectLateBootstrapEntry()
     {
         var leader = _cluster.Nodes.First();
         var node = StartAlone(leader, _plan.Voters);
         var first = new LogEntry(Term.One, new byte[] { (byte)EntryKind.NoOp });
-        LogEntry[] entries = [.. Enumerable.Repeat(first, 1 + _extra.NextBelow(3)), new LogEntry(Term.One, AnyFounding(leader))];
+        LogEntry[] entries = [.. Enumerable.Repeat(first, 1 + _extra.NextBelow(3)), new LogEntry(Term.One, UnrelatedBootstrapEntry(leader))];
         node.Core.Receive(leader.Peer, Bytes(RaftFrames.AppendEntries(Term.One, leader.Peer, LogCursor.Zero, entries,
             entries.Sum(static e => (long)e.Bytes.Length), LogIndex.Zero, default)), node.Now, node.Effects);
         if (node.Effects.Closes.Count != 1 || node.Core.CurrentVoters.Count > 0)
@@ -50,9 +50,9 @@ internal sealed partial class RaftWorld
         var node = StartAlone(asker, voters: 1);
         node.Now = node.Core.ElectionDeadline;
         node.Core.Advance(node.Now, node.Effects);
-        for (ulong i = 0; i < MostReadsOfOne + 10; i++)
+        for (ulong i = 0; i < MaxReadsPerMember + 10; i++)
             node.Core.Receive(asker.Peer, Bytes(RaftFrames.ForwardQuery(default, i)), node.Now, node.Effects);
-        if (!node.IsLeader || node.Core.PendingCount != MostReadsOfOne)
+        if (!node.IsLeader || node.Core.PendingCount != MaxReadsPerMember)
             throw new InvariantViolationException("limits", $"keeps {node.Core.PendingCount} reads of one member; {node}");
     }
 }

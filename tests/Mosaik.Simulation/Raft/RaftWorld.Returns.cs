@@ -22,7 +22,7 @@ internal sealed partial class RaftWorld
 
         _cluster.Isolate(away.Name);
         var isAdding = false;
-        PassUnderLead(leader, _plan.Limits.Patience + leader.Settings.HeartbeatInterval, () =>
+        AdvanceWithHeartbeats(leader, _plan.Limits.AbsenceTimeout + leader.Settings.HeartbeatInterval, () =>
         {
             if (isAdding || leader.Core.CurrentVoters.Count == leader.Core.Voters.Count)
                 return;
@@ -32,7 +32,7 @@ internal sealed partial class RaftWorld
         if (!isAdding)
             RunEvents(_random.NextBelow(100));
         else if (_cluster.Nodes.FirstOrDefault(IsRemoved) is { } removed)
-            LeadRemoved(removed);
+            RunRemovedLeader(removed);
         RunEvents(_random.NextBelow(150));
     }
 
@@ -48,7 +48,7 @@ internal sealed partial class RaftWorld
     // set of n + 1 voters needs every running voter, so the old leader steps down but stays connected.
     private void LetSuccessorLead(ClusterNode leader, ClusterNode lost)
     {
-        if (!IsSucceeded(leader, lost))
+        if (!RestartUntilAdded(leader, lost))
             return;
         foreach (var other in _cluster.Nodes.Where(n => n != leader).ToArray())
             _cluster.Deliver(leader.Name, other.Name);
@@ -61,7 +61,7 @@ internal sealed partial class RaftWorld
     }
 
     // Restarts a voter. Returns whether the leader has proposed a voter addition that is not yet committed.
-    private bool IsSucceeded(ClusterNode leader, ClusterNode lost)
+    private bool RestartUntilAdded(ClusterNode leader, ClusterNode lost)
     {
         Oracle.Forget(lost);
         _cluster.Restart(lost.Name);
@@ -102,18 +102,18 @@ internal sealed partial class RaftWorld
         && !node.Core.CurrentVoters.Contains(node.Member);
 
     // Only some members respond to the removed leader. Without a quorum it must not confirm reads, commit, or stay leader.
-    private void LeadRemoved(ClusterNode leader)
+    private void RunRemovedLeader(ClusterNode leader)
     {
         ClusterNode[] others = [.. _cluster.Nodes.Where(n => n != leader && _cluster.AreBonded(n, leader))];
         var answering = _random.NextBelow((_plan.Voters / 2) + 2);
-        ClusterNode[] heard = [.. others.OrderBy(_ => _random.NextBelow(1000)).Take(answering)];
+        ClusterNode[] responders = [.. others.OrderBy(_ => _random.NextBelow(1000)).Take(answering)];
         for (var i = _random.NextBelow(8); i >= 0 && leader.IsLeader && !IsOver; i--)
         {
             if (_random.NextBelow(2) == 0)
                 _cluster.Query(_random.NextBelow(2) == 0 ? leader.Name : Any(others)!.Name, isStrong: true);
             else if (_random.NextBelow(3) == 0)
                 Call(leader);
-            foreach (var other in heard)
+            foreach (var other in responders)
             {
                 _cluster.Deliver(other.Name, leader.Name);
                 _cluster.Deliver(leader.Name, other.Name);

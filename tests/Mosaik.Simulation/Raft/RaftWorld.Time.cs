@@ -8,7 +8,7 @@ namespace Mosaik.Simulation.Raft;
 internal sealed partial class RaftWorld
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(25);
-    private const int CalmTicks = 30;
+    private const int StableTicks = 30;
     private static readonly TimeSpan SilenceLimit = TimeSpan.FromSeconds(4.5);
 
     private readonly Dictionary<string, double> _drift = [];
@@ -24,7 +24,7 @@ internal sealed partial class RaftWorld
             if (_random.NextBelow(120) == 0)
                 InjectFault();
             if (_random.NextBelow(60) == 0)
-                RepeatOne();
+                InjectUnusualMessage();
             if (_plan.Faults != RaftFaults.None)
                 HinderCatchUps();
             PassTick(rate);
@@ -54,13 +54,13 @@ internal sealed partial class RaftWorld
         {
             if (!_drift.TryGetValue(node.Name, out var drift))
                 _drift.Add(node.Name, drift = 0.95 + (0.1 * _random.NextDouble()));
-            _cluster.Pass(node.Name, Tick * drift);
+            _cluster.Advance(node.Name, Tick * drift);
         }
 
-        foreach ((var from, var to) in _cluster.Loaded)
+        foreach ((var from, var to) in _cluster.PendingLinks)
         {
             if (_cluster[to].Core.IsCatchingUp && _random.NextBelow(8) == 0)
-                _cluster.Hear(from, to);
+                _cluster.DeliverPartial(from, to);
             if (_random.NextDouble() < _speed.GetValueOrDefault((from, to), 0.7))
                 _cluster.Deliver(from, to, 1 + _random.NextBelow(8));
         }
@@ -153,7 +153,7 @@ internal sealed partial class RaftWorld
             byte? identity = _random.NextBelow(2) == 0 ? ++_identities : null;
 
             // If absent voters are not replaced, the process must leave gracefully or restart with the same peer id.
-            var departs = _random.NextBelow(2) == 0 || (identity is not null && !_plan.Limits.IsReplacing);
+            var departs = _random.NextBelow(2) == 0 || (identity is not null && !_plan.Limits.ReplacesAbsentVoters);
             var settings = old.Settings;
             _cluster.Crash(name, departs);
             _cluster.Start(name, s => settings with { Self = identity is null ? old.Peer : s.Self, Incarnation = s.Incarnation },
@@ -167,9 +167,9 @@ internal sealed partial class RaftWorld
         }
     }
 
-    private bool WaitFor(Func<bool> condition, int mostTicks = 8000, double callRate = 0)
+    private bool WaitFor(Func<bool> condition, int maxTicks = 8000, double callRate = 0)
     {
-        for (var i = 0; i < mostTicks; i++)
+        for (var i = 0; i < maxTicks; i++)
         {
             if (condition())
                 return true;
@@ -202,33 +202,33 @@ internal sealed partial class RaftWorld
         if (_cluster.Nodes.All(static n => n.Machine.Preference.IsObserver))
             _cluster.Nodes.First().Machine.Preference = LeadershipPreference.Normal;
         _cluster.Mesh();
-        if (_plan.IsMajority && _cluster.Nodes.All(n => n.Core.LogPosition.Index.IsZero) && TooManyToFound())
+        if (_plan.IsMajority && _cluster.Nodes.All(n => n.Core.LogPosition.Index.IsZero) && TooManyToBootstrap())
             return;
-        var calm = 0;
-        if (!WaitFor(() => (calm = IsConverged() ? calm + 1 : 0) > CalmTicks))
+        var stable = 0;
+        if (!WaitFor(() => (stable = IsConverged() ? stable + 1 : 0) > StableTicks))
             throw new InvariantViolationException("convergence", $"not converged after the faults are over; {_cluster}");
-        Serve();
+        CheckService();
         if (!WaitFor(() => !Oracle.History.Open.Any()))
             throw new InvariantViolationException("calls-end", $"{Oracle.History.Open.Count()} calls are never completed; {_cluster}");
         CheckQuiet();
         var leader = _cluster.Leaders.Single();
         foreach (var node in _cluster.Nodes)
         {
-            if (!node.Commanded.SequenceEqual(leader.Commanded))
+            if (!node.LoggedCommands.SequenceEqual(leader.LoggedCommands))
                 throw new InvariantViolationException("convergence", $"{node.Name} has another log than {leader.Name}; {_cluster}");
         }
 
         if (_plan.IsMajority && _plan.Steps % 8 == 0)
-            Crowd(leader);
-        Oracle.History.Judge(leader.Commanded, _plan.IsMajority);
+            AddSurplusVoters(leader);
+        Oracle.History.Verify(leader.LoggedCommands, _plan.IsMajority);
         if (_plan.IsMajority && !IsConfigCommitted(leader))
             throw new InvariantViolationException("convergence", $"the roster has {leader.Core.Voters.Count} members; {_cluster}");
     }
 
     // Every node serves every kind of call.
-    private void Serve()
+    private void CheckService()
     {
-        const int MostTicks = 80;
+        const int MaxTicks = 80;
         List<(ulong Token, string What)> calls = [];
         foreach (var node in _cluster.Nodes.ToArray())
         {
@@ -240,20 +240,20 @@ internal sealed partial class RaftWorld
         }
 
         var last = (ulong)_commands;
-        for (var i = 0; i < MostTicks && calls.Any(c => !Oracle.History.IsServed(c.Token)); i++)
+        for (var i = 0; i < MaxTicks && calls.Any(c => !Oracle.History.IsServed(c.Token)); i++)
             PassTick(0);
         if (calls.Find(c => !Oracle.History.IsServed(c.Token)) is { What: not null } open)
             throw new InvariantViolationException("progress", $"the {open.What} fails in a healthy group; {_cluster}");
-        if (!WaitFor(IsConverged, MostTicks) || _cluster.Nodes.Any(n => n.Commanded.Count == 0))
+        if (!WaitFor(IsConverged, MaxTicks) || _cluster.Nodes.Any(n => n.LoggedCommands.Count == 0))
             throw new InvariantViolationException("progress", $"c{last} does not reach everybody; {_cluster}");
     }
 
     // Adds more voters than allowed. The leader must report them and otherwise ignore them.
-    private void Crowd(ClusterNode leader)
+    private void AddSurplusVoters(ClusterNode leader)
     {
         for (var i = _cluster.Nodes.Count(n => n.Settings.IsVoter); i <= _plan.Voters + (_plan.Voters / 2); i++)
             Join($"u{i}");
-        PassUnderLead(leader, TimeSpan.FromSeconds(40));
+        AdvanceWithHeartbeats(leader, TimeSpan.FromSeconds(40));
     }
 
     // An idle group sends only heartbeats.
@@ -261,7 +261,7 @@ internal sealed partial class RaftWorld
     {
         const int Ticks = 80;
         const int Heartbeats = 6;
-        for (var i = 0; i < CalmTicks; i++)
+        for (var i = 0; i < StableTicks; i++)
             PassTick(0);
         var before = _cluster.Delivered;
         for (var i = 0; i < Ticks; i++)
@@ -272,7 +272,7 @@ internal sealed partial class RaftWorld
     }
 
     // By design, a group does not bootstrap while surplus voters are connected.
-    private bool TooManyToFound() => _cluster.Nodes.Count(n => n.Settings.IsVoter) != _plan.Voters;
+    private bool TooManyToBootstrap() => _cluster.Nodes.Count(n => n.Settings.IsVoter) != _plan.Voters;
 
     private bool IsConverged()
     {
@@ -290,10 +290,10 @@ internal sealed partial class RaftWorld
     // voter, because it might return.
     private bool IsConfigCommitted(ClusterNode leader)
     {
-        var roster = leader.Core.CurrentVoters;
-        var waits = !_plan.Limits.IsReplacing && roster.Any(m => !_cluster.Nodes.Any(n => n.Member == m || n.Peer == m.PeerId));
+        var voterSet = leader.Core.CurrentVoters;
+        var waits = !_plan.Limits.ReplacesAbsentVoters && voterSet.Any(m => !_cluster.Nodes.Any(n => n.Member == m || n.Peer == m.PeerId));
         if (!waits)
-            return roster.Count == _plan.Voters && leader.Core.Voters.Count == _plan.Voters && leader.Core.IsVoterSetComplete;
-        return leader.Core.Voters.Count == roster.Count && roster.All(m => !_cluster.Nodes.Any(n => n.Peer == m.PeerId && n.Member != m));
+            return voterSet.Count == _plan.Voters && leader.Core.Voters.Count == _plan.Voters && leader.Core.IsVoterSetComplete;
+        return leader.Core.Voters.Count == voterSet.Count && voterSet.All(m => !_cluster.Nodes.Any(n => n.Peer == m.PeerId && n.Member != m));
     }
 }

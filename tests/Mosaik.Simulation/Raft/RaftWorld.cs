@@ -41,7 +41,7 @@ internal sealed partial class RaftWorld
         Oracle = new RaftOracle(_cluster, _plan.IsMajority)
         {
             HasPlain = _plan.Plain > 0,
-            IsWithinBudget = _plan.Style != RaftStyle.TwoFoundings,
+            IsWithinFaultTolerance = _plan.Style != RaftStyle.TwoFoundings,
         };
         _trace = new RaftTrace(Oracle, options.Log);
         _cluster.Observer = _trace;
@@ -80,14 +80,14 @@ internal sealed partial class RaftWorld
                 RunRolling();
                 break;
             case RaftStyle.SeparateBoot:
-                BootApart();
+                BootstrapSeparately();
                 RunEvents(_plan.Steps);
                 break;
             case RaftStyle.Sides:
                 RunSides();
                 break;
             case RaftStyle.Newcomer:
-                RunNewcomer();
+                RunLateJoin();
                 break;
             case RaftStyle.Losses:
                 RunLosses();
@@ -96,7 +96,7 @@ internal sealed partial class RaftWorld
                 RunReturns();
                 break;
             case RaftStyle.TwoFoundings:
-                RunTwoFoundings();
+                RunTwoBootstraps();
                 break;
             default:
                 RunEvents(_plan.Steps);
@@ -133,20 +133,20 @@ internal sealed partial class RaftWorld
         if (_plan.Style is not (RaftStyle.SeparateBoot or RaftStyle.Sides))
             _cluster.Mesh();
         if (_plan is { IsMajority: true, Style: RaftStyle.Events or RaftStyle.Meshes, Faults: RaftFaults.Restarts } && _random.NextBelow(3) == 0)
-            LoseFounder();
+            RestartBootstrapLeader();
         if (_plan.IsMajority && _plan.Style != RaftStyle.Time)
-            Found();
+            Bootstrap();
         for (var i = 0; i < _plan.Spares; i++)
             Join($"s{i}");
     }
 
     // Standby voters and restarts are valid only after the bootstrap entry has reached every voter.
-    private void Found()
+    private void Bootstrap()
     {
         // Skip this before a rolling restart, which waits for a complete voter set: a voter lost here may never be replaced.
-        var isFounded = _plan.Faults == RaftFaults.Restarts && _plan.Style != RaftStyle.Rolling && _random.NextBelow(6) == 0
-            && FoundSlowly();
-        if (!isFounded && (_random.NextBelow(3) > 0 || _plan.Faults == RaftFaults.Restarts))
+        var isBootstrapped = _plan.Faults == RaftFaults.Restarts && _plan.Style != RaftStyle.Rolling && _random.NextBelow(6) == 0
+            && BootstrapSlowly();
+        if (!isBootstrapped && (_random.NextBelow(3) > 0 || _plan.Faults == RaftFaults.Restarts))
         {
             for (var i = 0; i < 40 && !_cluster.Leaders.Any(); i++)
             {
@@ -204,10 +204,10 @@ internal sealed partial class RaftWorld
         var survivors = _cluster.Nodes.Where(n => n != lost).Select(n => n.Member).ToHashSet();
         foreach (var node in _cluster.Nodes)
         {
-            var roster = node.Core.CurrentVoters;
-            if (roster.Count == 0 && lost.Settings.IsVoter)
+            var voterSet = node.Core.CurrentVoters;
+            if (voterSet.Count == 0 && lost.Settings.IsVoter)
                 return false;
-            if (roster.Count > 0 && roster.Count(survivors.Contains) < (roster.Count / 2) + 1)
+            if (voterSet.Count > 0 && voterSet.Count(survivors.Contains) < (voterSet.Count / 2) + 1)
                 return false;
         }
 
@@ -216,19 +216,19 @@ internal sealed partial class RaftWorld
 
     // Returns a last message that may arrive in the same turn as the restarted process's bond. An AppendEntries that could start an
     // election in mid-turn is delivered separately.
-    private ClusterEvent? LastWord(ClusterNode node, string other)
+    private ClusterEvent? LastMessage(ClusterNode node, string other)
     {
-        if (_cluster.Arriving(node.Name, other) is not { } word)
+        if (_cluster.DequeueEvent(node.Name, other) is not { } message)
             return null;
         var isFollowing = _cluster[other].Core.Leader == node.Peer && _cluster[other].Core.Term == node.Core.Term;
-        if (isFollowing || (RaftMessageKind)word.Input.Message![0] != RaftMessageKind.AppendEntries)
-            return word;
-        _cluster.Turn(_cluster[other], word);
+        if (isFollowing || (RaftMessageKind)message.Input.Message![0] != RaftMessageKind.AppendEntries)
+            return message;
+        _cluster.Turn(_cluster[other], message);
         return null;
     }
 
     // Forwards a call just before the restart. Its acknowledgement must not reach the new process.
-    private void CallAtLast(ClusterNode node)
+    private void CallBeforeRestart(ClusterNode node)
     {
         if (_cluster.Leaders.FirstOrDefault(l => l.Peer == node.Core.Leader && l != node && _cluster.AreBonded(l, node)) is not { } leader)
             return;
@@ -240,7 +240,7 @@ internal sealed partial class RaftWorld
     private void RestartOne(ClusterNode node)
     {
         if (_extra.NextBelow(3) == 0)
-            CallAtLast(node);
+            CallBeforeRestart(node);
         if (!MayLose(node))
             return;
         string[] bonded = [.. _cluster.Nodes.Where(o => o != node && _cluster.AreBonded(node, o)).Select(o => o.Name)];
@@ -251,7 +251,7 @@ internal sealed partial class RaftWorld
 
         // Peers may notice the restart only through the new bond, and the log store may still hold the old entries.
         var isSilent = identity is null && _random.NextBelow(3) == 0;
-        var last = isSilent ? bonded.ToDictionary(o => o, o => LastWord(node, o)) : [];
+        var last = isSilent ? bonded.ToDictionary(o => o, o => LastMessage(node, o)) : [];
         var next = _cluster.Restart(
             node.Name, isYoung: _random.NextBelow(3) == 0, identity, isSilent, keepsLog: _random.NextBelow(2) == 0);
         next.Machine.Preference = node.Machine.Preference;

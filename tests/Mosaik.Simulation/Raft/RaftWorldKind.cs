@@ -32,7 +32,7 @@ internal sealed class RaftWorldKind(int? nodes, int? voters, RaftFaults faults) 
         return parts switch
         {
             [Prefix] => Any,
-            [Prefix, var count, var safety, var wrong] => Find(count, safety, wrong),
+            [Prefix, var count, var safety, var faultSet] => Find(count, safety, faultSet),
             _ => null,
         };
     }
@@ -54,8 +54,8 @@ internal sealed class RaftWorldKind(int? nodes, int? voters, RaftFaults faults) 
             return null;
         }
 
-        return Enum.TryParse(faults, ignoreCase: true, out RaftFaults wrong) && Enum.IsDefined(wrong)
-            ? new RaftWorldKind(count, voters, wrong) : null;
+        return Enum.TryParse(faults, ignoreCase: true, out RaftFaults faultSet) && Enum.IsDefined(faultSet)
+            ? new RaftWorldKind(count, voters, faultSet) : null;
     }
 
     public RunResult Run(ulong seed, RunOptions options)

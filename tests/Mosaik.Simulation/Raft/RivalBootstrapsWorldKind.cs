@@ -40,7 +40,7 @@ internal sealed class RivalBootstrapsWorldKind : IWorld
                 cluster.Bond(leader, "O");
             cluster.Heartbeat(leader);
             cluster.Settle();
-            if (observer.Core.Term != Term.One || !observer.Commanded.SequenceEqual(cluster[leader].Commanded))
+            if (observer.Core.Term != Term.One || !observer.LoggedCommands.SequenceEqual(cluster[leader].LoggedCommands))
                 return $"the observer does not have the log of {leader}:\n{cluster}";
             cluster.Cut(leader, "O");
             cluster.TimeOut("O");

@@ -21,7 +21,7 @@ internal sealed class ConsumerNode
     private readonly Dictionary<ProducerNode, (long Datums, TimeSpan At)> _atConnect = [];
     private Consumer<Datum>? _consumer;
     private Action<PeerId, string>? _break;
-    private long _taken;
+    private long _readCount;
 
     public ConsumerNode(StreamsWorld world, int index)
     {
@@ -33,7 +33,7 @@ internal sealed class ConsumerNode
     public int Index { get; }
 
     /// <summary>The number of earlier consumer instances on this node.</summary>
-    public int Life { get; private set; } = -1;
+    public int Generation { get; private set; } = -1;
 
     /// <summary>Null while the node is down.</summary>
     public Network? Network { get; private set; }
@@ -45,7 +45,7 @@ internal sealed class ConsumerNode
     public TimeSpan PausedUntil { get; set; }
 
     /// <summary>The number of messages that the application has read since it subscribed.</summary>
-    public long Taken => _taken;
+    public long ReadCount => _readCount;
 
     public PeerId Id => _key.PeerId;
 
@@ -56,35 +56,35 @@ internal sealed class ConsumerNode
 
     public int ConnectedProducers => _consumer?.Producers.Count(static p => p.IsConnected) ?? 0;
 
-    private TimeSpan TicketLife => TimeSpan.FromMilliseconds(_random.NextBelow(2000));
+    private TimeSpan TicketLifetime => TimeSpan.FromMilliseconds(_random.NextBelow(2000));
 
     private int TraceIndex => _world.Plan.Producers + Index;
 
     public async Task StartAsync()
     {
-        var isWelcome = _world.IsEligible(Index);
-        Network = await _world.StartNodeAsync($"c{Index}", _key, isWelcome ? [Welcome.Tag] : [], transport: options =>
+        var isAuthorized = _world.IsEligible(Index);
+        Network = await _world.StartNodeAsync($"c{Index}", _key, isAuthorized ? [SimulatedCredentials.Tag] : [], transport: options =>
         {
             var tap = new TransportTap(_world.Transports.CreateTransport(options));
             _break = tap.Break;
             return tap;
         });
-        if (isWelcome && _world.Plan.RequiresTicket)
-            Network.Discovery.AddTicket(_world.Welcome.Issue(null));
+        if (isAuthorized && _world.Plan.RequiresTicket)
+            Network.Discovery.AddTicket(_world.Credentials.Issue(null));
         Open();
     }
 
     /// <summary>Removes or restores the tag or ticket that producers require.</summary>
-    public void SetWelcome(bool isWelcome)
+    public void SetAuthorized(bool isAuthorized)
     {
         var discovery = Network?.Discovery;
         if (_world.Plan.RequiresTicket)
-            discovery?.ReplaceTicket(_world.Welcome.Issue(isWelcome ? null : TicketLife));
-        else if (isWelcome)
-            discovery?.AddTags(Welcome.Tag);
+            discovery?.ReplaceTicket(_world.Credentials.Issue(isAuthorized ? null : TicketLifetime));
+        else if (isAuthorized)
+            discovery?.AddTags(SimulatedCredentials.Tag);
         else
-            discovery?.RemoveTags(Welcome.Tag);
-        _world.Record(TraceIndex, isWelcome ? "is welcome again" : "loses its welcome", Life);
+            discovery?.RemoveTags(SimulatedCredentials.Tag);
+        _world.Record(TraceIndex, isAuthorized ? "is welcome again" : "loses its welcome", Generation);
     }
 
     /// <summary>Whether the connection to a producer has delivered a message or has lasted for <see cref="HealthyAfter"/>.</summary>
@@ -98,9 +98,9 @@ internal sealed class ConsumerNode
     /// <summary>Subscribes.</summary>
     public void Open()
     {
-        Life++;
-        _taken = 0;
-        _world.Ledger.OnConsumerOpened(Index, Life);
+        Generation++;
+        _readCount = 0;
+        _world.Ledger.OnConsumerOpened(Index, Generation);
 
         // Network is set while the consumer is open.
         var consumer = Network!.Streams.Consume(new ConsumerOptions<Datum>
@@ -117,11 +117,11 @@ internal sealed class ConsumerNode
             Codec = _world.Codec,
         });
         _consumer = consumer;
-        _world.Record(TraceIndex, "subscribes", Life);
-        var life = Life;
-        _loops.Add(_world.Spawn($"reader of c{Index}.{life}", () => ReadAsync(consumer, life)));
+        _world.Record(TraceIndex, "subscribes", Generation);
+        var generation = Generation;
+        _loops.Add(_world.Spawn($"reader of c{Index}.{generation}", () => ReadAsync(consumer, generation)));
         foreach (var producer in _world.Producers)
-            _loops.Add(_world.Spawn($"watch of c{Index}.{life}", () => WatchAsync(consumer, life, producer)));
+            _loops.Add(_world.Spawn($"watch of c{Index}.{generation}", () => WatchAsync(consumer, generation, producer)));
     }
 
     /// <summary>Disposes the consumer; the node stays.</summary>
@@ -144,7 +144,7 @@ internal sealed class ConsumerNode
         var node = Network!;
         Network = null;
         _consumer = null;
-        _world.Record(TraceIndex, crash ? "crashes" : "leaves", Life);
+        _world.Record(TraceIndex, crash ? "crashes" : "leaves", Generation);
         if (crash)
             _world.Transports.Crash(node.Local.Endpoint.LocalAddresses[0].Address);
         await _world.ExpectAsync(node.DisposeAsync().AsTask(), 15, "ST-8", $"c{Index} leaves");
@@ -169,21 +169,21 @@ internal sealed class ConsumerNode
     public bool HasAll(ProducerNode producer, IReadOnlyList<ChannelInfo> subscriptions, ChannelInfo subscription) =>
         subscription is { IsConnected: true } && subscriptions.Count(other => other.ConsumerId == Id) == 1
         && subscription.ConsumerId == Id && subscription.Peer.StartedAt == Network?.Discovery.Me.Entry.StartedAt
-        && _world.Ledger.CountsOf(Index, Life, producer.Index).Connections == 1
+        && _world.Ledger.CountsOf(Index, Generation, producer.Index).Connections == 1
         && ChannelTo(producer) is { IsConnected: true } mine && mine.Datums == subscription.Datums;
 
     /// <summary>Checks, once traffic has stopped, that the consumer's and the producer's counters agree.</summary>
     /// <returns>The number of messages missed, or 0 if there was more than one connection.</returns>
     public long CheckCounts(ProducerNode producer, IReadOnlyList<ChannelInfo> subscriptions)
     {
-        if (_consumer is { } consumer && consumer.Datums != _taken)
-            _world.Fail("ST-3", $"c{Index} has counted {consumer.Datums} datums and was given {_taken}");
-        (var received, var connections, var missing) = _world.Ledger.CountsOf(Index, Life, producer.Index);
+        if (_consumer is { } consumer && consumer.Datums != _readCount)
+            _world.Fail("ST-3", $"c{Index} has counted {consumer.Datums} datums and was given {_readCount}");
+        (var received, var connections, var missing) = _world.Ledger.CountsOf(Index, Generation, producer.Index);
         if (connections != 1 || ChannelTo(producer) is not { IsConnected: true } mine)
             return 0;
         var theirs = subscriptions.SingleOrDefault(c => c.ConsumerId == _key.PeerId);
         if (theirs is null || theirs.Datums != mine.Datums || theirs.Bytes != mine.Bytes
-            || (mine.Datums != received && !_world.IsChosenByConsumers))
+            || (mine.Datums != received && !_world.ConsumersFilterLocally))
         {
             _world.Fail("ST-3", $"p{producer.Index} has sent {theirs?.Datums} datums ({theirs?.Bytes} B) to c{Index}, "
                 + $"which has counted {mine.Datums} ({mine.Bytes} B) and was given {received}");
@@ -194,7 +194,7 @@ internal sealed class ConsumerNode
 
     /// <inheritdoc/>
     public override string ToString() =>
-        $"c{Index}.{Life}{(Network is null ? " down" : "")} took {_taken}, from "
+        $"c{Index}.{Generation}{(Network is null ? " down" : "")} took {_readCount}, from "
         + (_consumer is null ? "nobody" : string.Join(", ", _consumer.Producers));
 
     private ChannelInfo? ChannelTo(ProducerNode producer) =>
@@ -206,7 +206,7 @@ internal sealed class ConsumerNode
         _loops.Clear();
     }
 
-    private async Task ReadAsync(Consumer<Datum> consumer, int life)
+    private async Task ReadAsync(Consumer<Datum> consumer, int generation)
     {
         while (await consumer.WaitToReadAsync())
         {
@@ -217,10 +217,10 @@ internal sealed class ConsumerNode
             }
             while (consumer.TryRead(out var datum))
             {
-                _taken++;
+                _readCount++;
                 _world.Record(
                     TraceIndex, "got", (((long)datum.Producer << 8) | (uint)datum.Handle) << 32 | (uint)datum.Number);
-                _world.Ledger.OnReceived(Index, life, datum);
+                _world.Ledger.OnReceived(Index, generation, datum);
                 if (consumer != _consumer || _world.IsQuiet)
                     continue; // slow reading no longer tests anything
                 if (_world.Plan.IsSlow[Index])
@@ -240,7 +240,7 @@ internal sealed class ConsumerNode
     };
 
     /// <summary>Records each connection to a producer and checks how long reconnecting took.</summary>
-    private async Task WatchAsync(Consumer<Datum> consumer, int life, ProducerNode producer)
+    private async Task WatchAsync(Consumer<Datum> consumer, int generation, ProducerNode producer)
     {
         var connected = consumer.When.Subscribed().WithPredicate(peer => peer.Id == producer.Id);
         var lost = connected.Not();
@@ -252,7 +252,7 @@ internal sealed class ConsumerNode
             {
                 await connected.WaitAsync();
                 _world.Record(TraceIndex, "connected", producer.Index);
-                _world.Ledger.OnConnected(Index, life, producer.Index);
+                _world.Ledger.OnConnected(Index, generation, producer.Index);
                 CheckReconnected(producer, lostAt);
                 var before = DatumsOf(producer);
                 _atConnect[producer] = (before, _world.Now);
@@ -273,7 +273,7 @@ internal sealed class ConsumerNode
     private void CheckReconnected(ProducerNode producer, TimeSpan? lostAt)
     {
         var plan = _world.Plan;
-        if (plan is not { IsGentle: true, HasRule: false, MaxConsumers: int.MaxValue, Policy: LagPolicy.Skip })
+        if (plan is not { IsGentle: true, HasAccessRule: false, MaxConsumers: int.MaxValue, Policy: LagPolicy.Skip })
             return;
         if (lostAt is { } since && _world.Now - since > LongestFirstBackoff + Handshake)
         {

@@ -8,7 +8,7 @@ namespace Mosaik.Simulation.Streams;
 
 /// <summary>A test message that identifies its producer, producer generation, handle and sequence number.</summary>
 /// <param name="Producer">The index of the producing node.</param>
-/// <param name="Life">The number of earlier producer instances on that node.</param>
+/// <param name="Generation">The number of earlier producer instances on that node.</param>
 /// <param name="Handle">The handle.</param>
 /// <param name="Number">The sequence number among the messages that the handle accepted.</param>
 /// <param name="Attempt">
@@ -18,7 +18,7 @@ namespace Mosaik.Simulation.Streams;
 /// <param name="Padding">The number of padding bytes after the header.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Datum(
-    int Producer, int Life, int Handle, int Number, int Attempt, int Topic, int Padding)
+    int Producer, int Generation, int Handle, int Number, int Attempt, int Topic, int Padding)
 {
     /// <summary>How many topics there are.</summary>
     public const int Topics = 3;
@@ -31,7 +31,7 @@ internal readonly record struct Datum(
 
     /// <inheritdoc/>
     public override string ToString() =>
-        $"p{Producer}.{Life}/h{Handle} #{Number} (attempt {Attempt}, topic {Topic}, {Padding} B)";
+        $"p{Producer}.{Generation}/h{Handle} #{Number} (attempt {Attempt}, topic {Topic}, {Padding} B)";
 }
 
 /// <summary>Encodes the header fields and a padding pattern derived from them, so that bytes from another message are detected.</summary>
@@ -50,7 +50,7 @@ internal sealed class DatumCodec(StreamsWorld world) : IDatumCodec<Datum>
         var header = writer.GetSpan(HeaderBytes);
         ReadOnlySpan<int> numbers =
         [
-            datum.Producer, datum.Life, datum.Handle, datum.Number, datum.Attempt, datum.Topic, datum.Padding,
+            datum.Producer, datum.Generation, datum.Handle, datum.Number, datum.Attempt, datum.Topic, datum.Padding,
         ];
         for (var i = 0; i < numbers.Length; i++)
             BinaryPrimitives.WriteInt32LittleEndian(header[(i * sizeof(int))..], numbers[i]);
@@ -79,7 +79,7 @@ internal sealed class DatumCodec(StreamsWorld world) : IDatumCodec<Datum>
 
     private static ReadOnlySpan<byte> PaddingOf(in Datum datum) =>
         Pattern.AsSpan(
-            (int)((uint)(datum.Number + (31 * datum.Producer) + (57 * datum.Life) + (89 * datum.Handle)) % Period),
+            (int)((uint)(datum.Number + (31 * datum.Producer) + (57 * datum.Generation) + (89 * datum.Handle)) % Period),
             datum.Padding);
 
     private bool Damaged(ReadOnlySpan<byte> payload)

@@ -13,10 +13,10 @@ internal sealed class MergedOrder
     /// <summary>Returns how many distinct messages of a handle were received.</summary>
     public int CountOf(int handle) => _highestBefore.Keys.Count(key => key.Handle == handle);
 
-    public void OnReceived(int consumer, int life, in Datum datum, StreamsWorld world)
+    public void OnReceived(int consumer, int generation, in Datum datum, StreamsWorld world)
     {
-        if (!_last.TryGetValue((consumer, life), out var last))
-            _last[(consumer, life)] = last = [-1, -1];
+        if (!_last.TryGetValue((consumer, generation), out var last))
+            _last[(consumer, generation)] = last = [-1, -1];
         last[datum.Handle] = datum.Number;
         var other = 1 - datum.Handle;
         var key = (datum.Handle, datum.Number);

@@ -11,7 +11,7 @@ internal sealed class ProducerNode : IDisposable
     public static readonly StreamId Stream = "datums";
 
     /// <summary>The most messages that can be accepted before their waiting senders resume and record them.</summary>
-    private const int Unheard = 2 * Sender.MostAtOnce;
+    private const int MaxUnrecorded = 2 * Sender.MaxConcurrentWrites;
 
     /// <summary>Covers the worst case: 256 KiB in the transport need 70 s at the smallest window and the highest latency.</summary>
     private const double DrainSeconds = 200;
@@ -20,7 +20,7 @@ internal sealed class ProducerNode : IDisposable
     private readonly SecretKey _key;
     private readonly List<Task> _senders = [];
     private readonly List<Task> _watches = [];
-    private readonly Dictionary<ChannelInfo, (long Datums, long Bytes)> _given = [];
+    private readonly Dictionary<ChannelInfo, (long Datums, long Bytes)> _enqueued = [];
     private Producer<Datum>[] _handles = [];
     private DropCounter? _drops;
 
@@ -33,7 +33,7 @@ internal sealed class ProducerNode : IDisposable
     public int Index { get; }
 
     /// <summary>How often the stream was offered before.</summary>
-    public int Life { get; private set; } = -1;
+    public int Generation { get; private set; } = -1;
 
     /// <summary>Null while the node is down.</summary>
     public Network? Network { get; private set; }
@@ -42,10 +42,10 @@ internal sealed class ProducerNode : IDisposable
     public bool IsBusy { get; set; }
 
     /// <summary>The number of pending writes on all handles.</summary>
-    public int Writers { get; set; }
+    public int PendingWrites { get; set; }
 
     /// <summary>How often the stream has lost its last consumer.</summary>
-    public int Breaks { get; private set; }
+    public int LastConsumerLosses { get; private set; }
 
     /// <summary>A handle of the stream while it is offered.</summary>
     public Producer<Datum>? Offered => _handles is [var first, ..] ? first : null;
@@ -69,9 +69,9 @@ internal sealed class ProducerNode : IDisposable
     /// <summary>Offers the stream.</summary>
     public void Open()
     {
-        Life++;
+        Generation++;
         Accepted = 0;
-        _given.Clear();
+        _enqueued.Clear();
         var plan = _world.Plan;
         var options = new ProducerOptions<Datum>
         {
@@ -81,8 +81,8 @@ internal sealed class ProducerNode : IDisposable
             Lagging = plan.Policy,
             StallTimeout = plan.StallTimeout,
             MaxConsumers = plan.MaxConsumers,
-            AcceptIf = plan.RequiresTag ? static peer => peer.Tags.Contains(Welcome.Tag) : null,
-            Tickets = plan.RequiresTicket ? [_world.Welcome] : [],
+            AcceptIf = plan.RequiresTag ? static peer => peer.Tags.Contains(SimulatedCredentials.Tag) : null,
+            Tickets = plan.RequiresTicket ? [_world.Credentials] : [],
             OnlineWhen = plan.MinimumOnline == 1 ? null : condition => condition.AtLeast(plan.MinimumOnline),
             UndeliveredSink = new UndeliveredSink(_world.Ledger),
             Codec = _world.Codec,
@@ -90,12 +90,12 @@ internal sealed class ProducerNode : IDisposable
 
         // Network is set while the stream is open.
         _handles = [.. Enumerable.Range(0, plan.Handles).Select(_ => Network!.Streams.Produce(options))];
-        _world.Record(Index, "offers", Life);
-        _watches.Add(_world.Spawn($"watch of p{Index}.{Life}", () => WatchAsync(_handles[0])));
+        _world.Record(Index, "offers", Generation);
+        _watches.Add(_world.Spawn($"watch of p{Index}.{Generation}", () => WatchAsync(_handles[0])));
         for (var handle = 0; handle < _handles.Length; handle++)
         {
-            var sender = new Sender(_world, this, _handles[handle], Life, handle);
-            _senders.Add(_world.Spawn($"sender of p{Index}.{Life}/h{handle}", sender.RunAsync));
+            var sender = new Sender(_world, this, _handles[handle], Generation, handle);
+            _senders.Add(_world.Spawn($"sender of p{Index}.{Generation}/h{handle}", sender.RunAsync));
         }
     }
 
@@ -110,7 +110,7 @@ internal sealed class ProducerNode : IDisposable
         await EndAsync();
         if (Network?.Discovery.Me.Entry.Streams.Contains(Stream) == true)
             _world.Fail("ST-9", $"p{Index} goes on listing the stream that it has withdrawn");
-        _world.Record(Index, "withdraws", Life);
+        _world.Record(Index, "withdraws", Generation);
     }
 
     /// <summary>Shuts the node down gracefully, or crashes it.</summary>
@@ -121,7 +121,7 @@ internal sealed class ProducerNode : IDisposable
         Network = null;
         var handles = _handles;
         _handles = [];
-        _world.Record(Index, crash ? "crashes" : "leaves", Life);
+        _world.Record(Index, crash ? "crashes" : "leaves", Generation);
         if (crash)
             _world.Transports.Crash(node.Local.Endpoint.LocalAddresses[0].Address);
         await _world.ExpectAsync(node.DisposeAsync().AsTask(), 15, "ST-8", $"p{Index} leaves");
@@ -161,7 +161,7 @@ internal sealed class ProducerNode : IDisposable
             while (true)
             {
                 await nobody.WaitAsync();
-                Breaks++;
+                LastConsumerLosses++;
             }
         }
         catch (ChannelClosedException)
@@ -177,18 +177,18 @@ internal sealed class ProducerNode : IDisposable
     {
         _world.Record(Index, "sent", datum.Number);
         _world.Ledger.OnAccepted(datum);
-        if (datum.Life != Life || Offered is not { } first)
+        if (datum.Generation != Generation || Offered is not { } first)
             return;
         Accepted++;
         foreach (var channel in first.Consumers)
         {
-            Subscriptions.Note(channel);
+            Subscriptions.Track(channel);
             if (!_world.Wants(_world.ConsumerOf(channel).Index, datum.Topic))
                 continue;
-            (var given, var bytes) = _given.GetValueOrDefault(channel);
-            _given[channel] = (++given, bytes += datum.Size);
+            (var given, var bytes) = _enqueued.GetValueOrDefault(channel);
+            _enqueued[channel] = (++given, bytes += datum.Size);
             var waiting = given - channel.Datums - channel.Dropped;
-            if (waiting > (2L * _world.Plan.BufferSize) + Unheard)
+            if (waiting > (2L * _world.Plan.BufferSize) + MaxUnrecorded)
             {
                 _world.Fail(
                     "ST-7", $"{waiting} datums of p{Index} wait for {channel}, "
@@ -196,7 +196,7 @@ internal sealed class ProducerNode : IDisposable
             }
 
             // The sizes of dropped messages are unknown, so the byte limit is checked only if there are none.
-            long largest = (Unheard + 1) * (datum.Size - datum.Padding + _world.Plan.MaxPadding);
+            long largest = (MaxUnrecorded + 1) * (datum.Size - datum.Padding + _world.Plan.MaxPadding);
             if (channel.Dropped == 0 && bytes - channel.Bytes > (2 * _world.Plan.MaxBufferedBytes) + largest)
             {
                 _world.Fail(
@@ -213,7 +213,7 @@ internal sealed class ProducerNode : IDisposable
     {
         for (var handle = 0; handle < _handles.Length; handle++)
         {
-            var sender = new Sender(_world, this, _handles[handle], Life, handle);
+            var sender = new Sender(_world, this, _handles[handle], Generation, handle);
             await FlushAsync(_handles[handle]);
             for (var topic = 0; topic < Datum.Topics; topic++)
             {
@@ -224,11 +224,11 @@ internal sealed class ProducerNode : IDisposable
     }
 
     /// <summary>Withdraws the stream right after a burst, and checks that the burst is still delivered.</summary>
-    public async Task CloseBusilyAsync()
+    public async Task CloseWithBacklogAsync()
     {
         ConsumerNode[] connected = [.. _world.Consumers.Where(consumer => consumer.IsConnectedTo(this))];
         for (var handle = 0; handle < _handles.Length; handle++)
-            new Sender(_world, this, _handles[handle], Life, handle).Farewell();
+            new Sender(_world, this, _handles[handle], Generation, handle).SendFinalBurst();
         await CloseAsync();
         await _world.UntilAsync(
             () => Array.TrueForAll(connected, HasLast), 5, "ST-3",
@@ -245,8 +245,8 @@ internal sealed class ProducerNode : IDisposable
 
     /// <summary>Whether a consumer has received the last matching message of every handle.</summary>
     public bool HasLast(ConsumerNode consumer) => Enumerable.Range(0, _world.Plan.Handles).All(handle =>
-        _world.Ledger.LastOf(consumer.Index, consumer.Life, Index, Life, handle)
-            == _world.Ledger.LastWantedOf(consumer.Index, Index, Life, handle));
+        _world.Ledger.LastOf(consumer.Index, consumer.Generation, Index, Generation, handle)
+            == _world.Ledger.LastWantedOf(consumer.Index, Index, Generation, handle));
 
     /// <summary>Checks, once traffic has stopped, that both sides' counters agree and that skipped messages were counted as dropped.</summary>
     public void CheckCounts()
@@ -260,7 +260,7 @@ internal sealed class ProducerNode : IDisposable
         CheckNothingIsLost();
 
         // The node runs, so it has a counter.
-        if (_world.MayMiss && Life == 0 && missing > _drops!.Count)
+        if (_world.MayMiss && Generation == 0 && missing > _drops!.Count)
         {
             _world.Fail(
                 "ST-3", $"consumers missed {missing} datums of p{Index}, it counted {_drops.Count} dropped ones");
@@ -271,15 +271,15 @@ internal sealed class ProducerNode : IDisposable
     private void CheckNothingIsLost()
     {
         var eachHasOneConnection = _world.Consumers.All(
-            c => !_world.IsEligible(c.Index) || _world.Ledger.CountsOf(c.Index, c.Life, Index).Connections == 1);
-        if (Life > 0 || !_world.Plan.IsHarmless || _drops is { Count: > 0 } || !eachHasOneConnection)
+            c => !_world.IsEligible(c.Index) || _world.Ledger.CountsOf(c.Index, c.Generation, Index).Connections == 1);
+        if (Generation > 0 || !_world.Plan.IsHarmless || _drops is { Count: > 0 } || !eachHasOneConnection)
             return;
         for (var handle = 0; handle < _handles.Length; handle++)
         {
-            var accepted = _world.Ledger.AcceptedOf(Index, Life, handle);
-            var received = _world.Merged(Index, Life).CountOf(handle);
-            var undelivered = _world.Ledger.UndeliveredOf(Index, Life, handle);
-            if (received + undelivered != accepted && !_world.IsChosenByConsumers)
+            var accepted = _world.Ledger.AcceptedOf(Index, Generation, handle);
+            var received = _world.Merged(Index, Generation).CountOf(handle);
+            var undelivered = _world.Ledger.UndeliveredOf(Index, Generation, handle);
+            if (received + undelivered != accepted && !_world.ConsumersFilterLocally)
             {
                 _world.Fail(
                     "ST-3", $"p{Index}/h{handle} has accepted {accepted} datums, {received} were received by anybody "
@@ -293,6 +293,6 @@ internal sealed class ProducerNode : IDisposable
 
     /// <inheritdoc/>
     public override string ToString() =>
-        $"p{Index}.{Life}{(Network is null ? " down" : "")} sent {Accepted}, to "
+        $"p{Index}.{Generation}{(Network is null ? " down" : "")} sent {Accepted}, to "
         + (Offered is { } first ? string.Join(", ", first.Consumers) : "nobody");
 }

@@ -14,54 +14,54 @@ namespace Mosaik.Simulation.Streams;
 internal sealed class ProgressWatch(StreamsWorld world, ProducerNode owner)
 {
     private static readonly TimeSpan Slack = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan Telling = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ProgressReportDelay = TimeSpan.FromSeconds(1);
 
     private IReadOnlyList<ChannelInfo> _channels = [];
     private State? _last;
     private TimeSpan _since;
-    private bool _hadRoom;
+    private bool _hadCapacity;
     private long _taken;
-    private TimeSpan _toldAt;
+    private TimeSpan _reportedAt;
 
     /// <summary>Called a few times per second.</summary>
-    public void Look()
+    public void Check()
     {
-        if (owner.Offered is not { IsOnline: true } producer || owner.Writers == 0)
+        if (owner.Offered is not { IsOnline: true } producer || owner.PendingWrites == 0)
         {
             _last = null;
             return;
         }
 
-        var taken = world.IsPlain(owner.Index) ? 0 : world.Consumers.Where(c => c.IsConnectedTo(owner)).Sum(static c => c.Taken);
+        var taken = world.IsPlain(owner.Index) ? 0 : world.Consumers.Where(c => c.IsConnectedTo(owner)).Sum(static c => c.ReadCount);
         if (taken != _taken)
-            (_taken, _toldAt) = (taken, world.Now + Telling);
+            (_taken, _reportedAt) = (taken, world.Now + ProgressReportDelay);
         var channels = producer.Consumers;
         var state = new State(
-            owner.Accepted, owner.Breaks, channels.Count(static c => c.IsConnected),
+            owner.Accepted, owner.LastConsumerLosses, channels.Count(static c => c.IsConnected),
             channels.Sum(static c => c.Datums));
-        var hasRoom = HasRoom(channels);
+        var hasCapacity = HasCapacity(channels);
         if (state != _last || !channels.SequenceEqual(_channels))
         {
-            (_last, _channels, _since, _hadRoom) = (state, channels, world.Now, hasRoom);
+            (_last, _channels, _since, _hadCapacity) = (state, channels, world.Now, hasCapacity);
             return;
         }
 
-        if (hasRoom && _hadRoom)
+        if (hasCapacity && _hadCapacity)
         {
             world.Fail(
                 "ST-8", $"a write of p{owner.Index} waits since t={_since.TotalSeconds:f6} although there is room");
         }
-        _hadRoom = hasRoom;
+        _hadCapacity = hasCapacity;
         var stall = world.Plan.StallTimeout;
-        if (stall != Timeout.InfiniteTimeSpan && world.Now - (_since > _toldAt ? _since : _toldAt) > stall + Slack)
+        if (stall != Timeout.InfiniteTimeSpan && world.Now - (_since > _reportedAt ? _since : _reportedAt) > stall + Slack)
         {
             world.Fail(
-                "ST-6", $"{owner.Writers} writes of p{owner.Index} wait while it is online, and nothing has moved "
+                "ST-6", $"{owner.PendingWrites} writes of p{owner.Index} wait while it is online, and nothing has moved "
                 + $"since t={_since.TotalSeconds:f6}");
         }
     }
 
-    private bool HasRoom(IReadOnlyList<ChannelInfo> channels)
+    private bool HasCapacity(IReadOnlyList<ChannelInfo> channels)
     {
         ChannelInfo[] idle = [.. channels.Where(
             channel => world.Consumers.Any(consumer => consumer.HasAll(owner, channels, channel)))];

@@ -5,15 +5,15 @@ using Mosaik.Testing;
 namespace Mosaik.Simulation.Streams;
 
 /// <summary>Exercises every send API on one handle, until the handle closes or the simulation stops.</summary>
-internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Datum> producer, int life, int handle)
+internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Datum> producer, int generation, int handle)
 {
-    public const int MostAtOnce = 6;
+    public const int MaxConcurrentWrites = 6;
 
-    private static readonly TimeSpan CalmPause = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan QuietPhasePause = TimeSpan.FromMilliseconds(300);
 
-    private readonly SimulationRandom _random = world.RandomOf($"sender/{owner.Index}/{life}/{handle}");
+    private readonly SimulationRandom _random = world.RandomOf($"sender/{owner.Index}/{generation}/{handle}");
     private int _attempts;
-    private int _underWay;
+    private int _pendingWrites;
 
     public async Task RunAsync()
     {
@@ -22,14 +22,14 @@ internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Da
             while (!world.IsStopping)
             {
                 await StepAsync(_random.NextBelow(10));
-                var pause = world.IsQuiet ? CalmPause : world.Plan.Pause;
+                var pause = world.IsQuiet ? QuietPhasePause : world.Plan.Pause;
                 await world.DelayAsync(pause * _random.NextDouble());
             }
         }
         catch (ChannelClosedException)
         {
             if (producer.IsOnline)
-                world.Fail("ST-6", $"p{owner.Index}.{life}/h{handle} refuses as closed and is online");
+                world.Fail("ST-6", $"p{owner.Index}.{generation}/h{handle} refuses as closed and is online");
         }
     }
 
@@ -40,12 +40,12 @@ internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Da
     public Task WriteOneAsync(int topic) => WriteAsync(Next() with { Topic = topic }, default);
 
     /// <summary>Sends a burst that is small enough to be accepted immediately and delivered within the drain timeout.</summary>
-    public void Farewell() => TryMany(Math.Min(MostAtOnce, world.Plan.BufferSize), small: true);
+    public void SendFinalBurst() => TryMany(Math.Min(MaxConcurrentWrites, world.Plan.BufferSize), small: true);
 
     private async Task WriteAsync(Datum datum, CancellationToken cancellationToken)
     {
-        _underWay++;
-        owner.Writers++;
+        _pendingWrites++;
+        owner.PendingWrites++;
         try
         {
             await producer.WriteAsync(datum, cancellationToken);
@@ -53,8 +53,8 @@ internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Da
         }
         finally
         {
-            _underWay--;
-            owner.Writers--;
+            _pendingWrites--;
+            owner.PendingWrites--;
         }
     }
 
@@ -62,7 +62,7 @@ internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Da
     {
         < 5 => WriteOneAsync(),
         5 => TryManyAsync(),
-        6 => WriteManyAsync(1 + _random.NextBelow(MostAtOnce)),
+        6 => WriteManyAsync(1 + _random.NextBelow(MaxConcurrentWrites)),
         7 => WriteAndCancelAsync(),
         8 => WaitAndTryAsync(),
         _ => world.DelayAsync(TimeSpan.FromMilliseconds(_random.NextBelow(1500))),
@@ -70,7 +70,7 @@ internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Da
 
     private Task TryManyAsync()
     {
-        TryMany(1 + _random.NextBelow(MostAtOnce));
+        TryMany(1 + _random.NextBelow(MaxConcurrentWrites));
         return Task.CompletedTask;
     }
 
@@ -89,11 +89,11 @@ internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Da
             world.Fail("ST-6", $"p{owner.Index} is online with {connected} consumers");
         var result = producer.TrySend(datum);
         if (isOnline != (result is SendResult.Accepted or SendResult.Full)
-            || (result == SendResult.Accepted && _underWay > 0))
+            || (result == SendResult.Accepted && _pendingWrites > 0))
         {
             world.Fail(
                 "ST-6", $"TrySend of p{owner.Index}: {result}, online before: {isOnline}, "
-                + $"own writes under way: {_underWay}");
+                + $"own writes under way: {_pendingWrites}");
         }
 
         if (result == SendResult.Accepted)
@@ -134,6 +134,6 @@ internal sealed class Sender(StreamsWorld world, ProducerNode owner, Producer<Da
     }
 
     private Datum Next() => new(
-        owner.Index, life, handle, world.Ledger.AcceptedOf(owner.Index, life, handle) + _underWay, _attempts++,
+        owner.Index, generation, handle, world.Ledger.AcceptedOf(owner.Index, generation, handle) + _pendingWrites, _attempts++,
         _random.NextBelow(Datum.Topics), _random.NextBelow(world.Plan.MaxPadding + 1));
 }

@@ -5,8 +5,8 @@ namespace Mosaik.Simulation.Streams;
 /// <summary>Injects the faults of a plan. A fault is skipped if its node is busy with another.</summary>
 internal sealed class StreamsFaults(StreamsWorld world)
 {
-    private const int MostBreaks = 8;
-    private const int MostTries = 20;
+    private const int MaxBreaks = 8;
+    private const int MaxTries = 20;
     private static readonly TimeSpan BreakInterval = TimeSpan.FromSeconds(2.5);
     private static readonly TimeSpan TryInterval = TimeSpan.FromSeconds(0.5);
 
@@ -18,10 +18,10 @@ internal sealed class StreamsFaults(StreamsWorld world)
         switch (fault.Kind)
         {
             case FaultKind.Partition when producer.Host is { } a && consumer.Host is { } b:
-                await CutAsync(fault, [(a, b), (b, a)]);
+                await PartitionAsync(fault, [(a, b), (b, a)]);
                 break;
             case FaultKind.OneWay when producer.Host is { } a && consumer.Host is { } b:
-                await CutAsync(fault, [fault.Duration.Ticks % 2 == 0 ? (a, b) : (b, a)]);
+                await PartitionAsync(fault, [fault.Duration.Ticks % 2 == 0 ? (a, b) : (b, a)]);
                 break;
             case FaultKind.ProducerCrash or FaultKind.ProducerRestart or FaultKind.Withdrawal when !producer.IsBusy:
                 world.Faults.Count(fault.Kind);
@@ -35,12 +35,12 @@ internal sealed class StreamsFaults(StreamsWorld world)
                 await InterruptAsync(consumer, fault);
                 consumer.IsBusy = false;
                 break;
-            case FaultKind.Revocation when world.Plan.HasRule && world.IsEligible(consumer.Index) && !consumer.IsBusy:
+            case FaultKind.Revocation when world.Plan.HasAccessRule && world.IsEligible(consumer.Index) && !consumer.IsBusy:
                 world.Faults.Count(fault.Kind);
                 consumer.IsBusy = true;
-                consumer.SetWelcome(false);
+                consumer.SetAuthorized(false);
                 await world.DelayAsync(fault.Duration);
-                consumer.SetWelcome(true);
+                consumer.SetAuthorized(true);
                 consumer.IsBusy = false;
                 break;
             case FaultKind.ConnectionLost:
@@ -65,9 +65,9 @@ internal sealed class StreamsFaults(StreamsWorld world)
     /// <summary>Breaks a connection repeatedly, each time it has become healthy.</summary>
     private async Task BreakAsync(ProducerNode producer, ConsumerNode consumer)
     {
-        for (var i = 0; i < MostBreaks; i++)
+        for (var i = 0; i < MaxBreaks; i++)
         {
-            for (var tries = 0; tries < MostTries && !consumer.IsHealthyWith(producer); tries++)
+            for (var tries = 0; tries < MaxTries && !consumer.IsHealthyWith(producer); tries++)
                 await world.DelayAsync(TryInterval);
             if (!consumer.IsHealthyWith(producer))
                 return;
@@ -78,14 +78,14 @@ internal sealed class StreamsFaults(StreamsWorld world)
         }
     }
 
-    private async Task CutAsync(StreamFault fault, (IPAddress From, IPAddress To)[] ways)
+    private async Task PartitionAsync(StreamFault fault, (IPAddress From, IPAddress To)[] directions)
     {
         world.Faults.Count(fault.Kind);
         world.Record(fault.Producer, fault.Kind == FaultKind.Partition ? "cut off" : "one way", fault.Consumer);
-        foreach ((var from, var to) in ways)
+        foreach ((var from, var to) in directions)
             world.Transports.Links.Block(from, to);
         await world.DelayAsync(fault.Duration);
-        foreach ((var from, var to) in ways)
+        foreach ((var from, var to) in directions)
             world.Transports.Links.Unblock(from, to);
         world.Record(fault.Producer, "healed", fault.Consumer);
     }

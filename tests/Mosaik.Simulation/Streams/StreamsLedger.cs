@@ -21,7 +21,7 @@ internal sealed class StreamsLedger(StreamsWorld world)
 
     public void OnAccepted(in Datum datum)
     {
-        var log = Log(datum.Producer, datum.Life, datum.Handle);
+        var log = Log(datum.Producer, datum.Generation, datum.Handle);
         if (datum.Number != log.Count)
         {
             world.Fail(
@@ -31,31 +31,31 @@ internal sealed class StreamsLedger(StreamsWorld world)
     }
 
     /// <summary>How many datums a handle has accepted.</summary>
-    public int AcceptedOf(int producer, int life, int handle) => Log(producer, life, handle).Count;
+    public int AcceptedOf(int producer, int generation, int handle) => Log(producer, generation, handle).Count;
 
     /// <summary>Records a message that the producer reported as having no recipient.</summary>
     public void OnUndelivered(in Datum datum) =>
-        _undelivered.Add((datum.Producer, datum.Life, datum.Handle, datum.Number, datum.Attempt));
+        _undelivered.Add((datum.Producer, datum.Generation, datum.Handle, datum.Number, datum.Attempt));
 
-    public int UndeliveredOf(int producer, int life, int handle) =>
-        _undelivered.Count(datum => (datum.Producer, datum.Life, datum.Handle) == (producer, life, handle));
+    public int UndeliveredOf(int producer, int generation, int handle) =>
+        _undelivered.Count(datum => (datum.Producer, datum.Life, datum.Handle) == (producer, generation, handle));
 
-    public void OnConsumerOpened(int consumer, int life)
+    public void OnConsumerOpened(int consumer, int generation)
     {
         for (var producer = 0; producer < world.Plan.Producers; producer++)
-            _pairs[(consumer, life, producer)] = new Pair(world.Now);
+            _pairs[(consumer, generation, producer)] = new Pair(world.Now);
     }
 
     /// <summary>A consumer has seen its channel to a producer connected.</summary>
-    public void OnConnected(int consumer, int life, int producer)
+    public void OnConnected(int consumer, int generation, int producer)
     {
-        var pair = _pairs[(consumer, life, producer)];
+        var pair = _pairs[(consumer, generation, producer)];
         pair.ConnectedAt = world.Now;
         pair.Connections++;
     }
 
     /// <summary>Records and checks a message that a consumer has read.</summary>
-    public void OnReceived(int consumer, int life, in Datum datum)
+    public void OnReceived(int consumer, int generation, in Datum datum)
     {
         Received++;
         if ((uint)datum.Producer >= world.Plan.Producers || (uint)datum.Handle >= world.Plan.Handles)
@@ -65,7 +65,7 @@ internal sealed class StreamsLedger(StreamsWorld world)
         }
         if (!world.IsEligible(consumer))
             world.Fail("ST-5", $"c{consumer} received {datum} although the producer does not accept it");
-        var log = Log(datum.Producer, datum.Life, datum.Handle);
+        var log = Log(datum.Producer, datum.Generation, datum.Handle);
         if (datum.Number >= log.Count || log[datum.Number].Attempt != datum.Attempt)
         {
             world.Fail("ST-6", $"c{consumer} received {datum}, which was not accepted");
@@ -73,16 +73,16 @@ internal sealed class StreamsLedger(StreamsWorld world)
         }
         if (!world.Wants(consumer, datum.Topic))
             world.Fail("CRITERIA", $"c{consumer} received {datum}, which its criteria leave out");
-        if (_undelivered.Contains((datum.Producer, datum.Life, datum.Handle, datum.Number, datum.Attempt)))
+        if (_undelivered.Contains((datum.Producer, datum.Generation, datum.Handle, datum.Number, datum.Attempt)))
             world.Fail("ST-3", $"c{consumer} received {datum}, which was said to be for nobody");
-        var pair = _pairs[(consumer, life, datum.Producer)];
+        var pair = _pairs[(consumer, generation, datum.Producer)];
         if (log[datum.Number].At < pair.OpenedAt)
             world.Fail("ST-4", $"c{consumer} received {datum}, which was accepted before the consumer was there");
-        if (datum.Life < pair.Life)
-            world.Fail("ST-1", $"c{consumer} received {datum} after a datum of life {pair.Life}");
-        if (datum.Life > pair.Life)
+        if (datum.Generation < pair.Generation)
+            world.Fail("ST-1", $"c{consumer} received {datum} after a datum of life {pair.Generation}");
+        if (datum.Generation > pair.Generation)
         {
-            pair.Life = datum.Life;
+            pair.Generation = datum.Generation;
             Array.Fill(pair.Last, -1);
         }
         var last = pair.Last[datum.Handle];
@@ -92,24 +92,24 @@ internal sealed class StreamsLedger(StreamsWorld world)
         pair.Last[datum.Handle] = datum.Number;
         pair.Received++;
         pair.ReceivedAt = world.Now;
-        world.Merged(datum.Producer, datum.Life).OnReceived(consumer, life, datum, world);
+        world.Merged(datum.Producer, datum.Generation).OnReceived(consumer, generation, datum, world);
     }
 
     /// <summary>The last number that a consumer received from a handle in the given producer generation; −1 for none.</summary>
-    public int LastOf(int consumer, int life, int producer, int producerLife, int handle)
+    public int LastOf(int consumer, int generation, int producer, int producerGeneration, int handle)
     {
-        var pair = _pairs[(consumer, life, producer)];
-        return pair.Life == producerLife ? pair.Last[handle] : -1;
+        var pair = _pairs[(consumer, generation, producer)];
+        return pair.Generation == producerGeneration ? pair.Last[handle] : -1;
     }
 
     /// <summary>The last number that a handle has accepted and a consumer wants; −1 for none.</summary>
-    public int LastWantedOf(int consumer, int producer, int producerLife, int handle) =>
-        Log(producer, producerLife, handle).FindLastIndex(accepted => world.Wants(consumer, accepted.Topic));
+    public int LastWantedOf(int consumer, int producer, int producerGeneration, int handle) =>
+        Log(producer, producerGeneration, handle).FindLastIndex(accepted => world.Wants(consumer, accepted.Topic));
 
     /// <summary>The numbers of received messages, connections and missed messages for a consumer and a producer.</summary>
-    public (long Received, int Connections, long Missing) CountsOf(int consumer, int life, int producer)
+    public (long Received, int Connections, long Missing) CountsOf(int consumer, int generation, int producer)
     {
-        var pair = _pairs[(consumer, life, producer)];
+        var pair = _pairs[(consumer, generation, producer)];
         return (pair.Received, pair.Connections, pair.Missing);
     }
 
@@ -129,10 +129,10 @@ internal sealed class StreamsLedger(StreamsWorld world)
         }
     }
 
-    private List<Acceptance> Log(int producer, int life, int handle)
+    private List<Acceptance> Log(int producer, int generation, int handle)
     {
-        if (!_accepted.TryGetValue((producer, life, handle), out var log))
-            _accepted[(producer, life, handle)] = log = [];
+        if (!_accepted.TryGetValue((producer, generation, handle), out var log))
+            _accepted[(producer, generation, handle)] = log = [];
         return log;
     }
 
@@ -148,7 +148,7 @@ internal sealed class StreamsLedger(StreamsWorld world)
 
         public int Connections { get; set; }
 
-        public int Life { get; set; } = -1;
+        public int Generation { get; set; } = -1;
 
         public long Received { get; set; }
 

@@ -29,7 +29,7 @@ internal sealed class StreamsPlan
         FaultKind.SlowReader, FaultKind.ConnectionLost, FaultKind.Revocation, FaultKind.ConsumerReopened,
     ];
 
-    private const int Everything = (1 << Datum.Topics) - 1;
+    private const int AllTopics = (1 << Datum.Topics) - 1;
 
     private readonly SimulationRandom _random;
 
@@ -42,14 +42,14 @@ internal sealed class StreamsPlan
         IsGentle = Chance(0.3);
         Policy = IsGentle && Chance(0.6) ? LagPolicy.Skip : (LagPolicy)Below(3);
         var isDeep = Chance(0.15); // selects settings that fill even the largest backlog
-        IsFat = !isDeep && Chance(0.3);
+        HasLargeMessages = !isDeep && Chance(0.3);
         BufferSize = isDeep ? 100 : Pick(1, 2, 4, 8, 32, 100);
         MaxBufferedBytes = Chance(0.2) ? Pick(600, 20_000, 200_000) : 64L * 1024 * 1024;
         QueueSize = Pick(1, 3, 16, 64);
         StallTimeout = Chance(0.15) ? Timeout.InfiniteTimeSpan : Duration(500, 6000);
-        StreamWindow = IsFat ? Pick(20_000, 200_000, 1_250_000) : isDeep ? 500 : Pick(500, 3000, 1_250_000);
-        MaxChunkBytes = IsFat ? Pick(3000, 65_536) : Pick(17, 400, 65_536);
-        MaxPadding = IsFat ? Pick(8000, 60_000) : Pick(0, 40, 700);
+        StreamWindow = HasLargeMessages ? Pick(20_000, 200_000, 1_250_000) : isDeep ? 500 : Pick(500, 3000, 1_250_000);
+        MaxChunkBytes = HasLargeMessages ? Pick(3000, 65_536) : Pick(17, 400, 65_536);
+        MaxPadding = HasLargeMessages ? Pick(8000, 60_000) : Pick(0, 40, 700);
         Pause = isDeep || Chance(0.3) ? Duration(0, 4) : Duration(5, 200);
         MaxLatency = Duration(1, 80);
         Loss = IsGentle || Chance(0.5) ? 0 : Below(60) / 1000.0;
@@ -58,14 +58,14 @@ internal sealed class StreamsPlan
         HasFastBackoff = Chance(0.5);
         var tagged = Below(Consumers); // one at least, or nobody could ever send
         RequiresTicket = !RequiresTag && Chance(0.2);
-        IsEligible = [.. Enumerable.Range(0, Consumers).Select(i => !HasRule || Chance(0.7) || i == tagged)];
-        Places = Math.Min(MaxConsumers, IsEligible.Count(static eligible => eligible));
-        MinimumOnline = Chance(0.15) ? 0 : Chance(0.3) ? 1 + Below(Places) : 1;
+        IsEligible = [.. Enumerable.Range(0, Consumers).Select(i => !HasAccessRule || Chance(0.7) || i == tagged)];
+        ExpectedConsumers = Math.Min(MaxConsumers, IsEligible.Count(static eligible => eligible));
+        MinimumOnline = Chance(0.15) ? 0 : Chance(0.3) ? 1 + Below(ExpectedConsumers) : 1;
         HasCriteria = Chance(0.3);
         Wanted = [.. Enumerable.Range(0, Consumers).Select(
-            _ => HasCriteria && Chance(0.7) ? 1 + Below(Everything) : Everything)];
-        IsOneSided = !HasRule && Chance(0.3);
-        EndsBusily = Chance(0.5);
+            _ => HasCriteria && Chance(0.7) ? 1 + Below(AllTopics) : AllTopics)];
+        IsOneSided = !HasAccessRule && Chance(0.3);
+        ClosesWithBacklog = Chance(0.5);
         IsSlow = [.. Enumerable.Range(0, Consumers).Select(_ => isDeep || Chance(0.35))];
         FaultKind[] kinds = [.. (IsGentle ? GentleKinds : Kinds).Where(_ => Chance(0.5))];
         Faults = kinds.Length == 0 ? [] : [.. Enumerable.Range(0, Below(7)).Select(_ => DrawFault(kinds))];
@@ -84,7 +84,7 @@ internal sealed class StreamsPlan
     public LagPolicy Policy { get; }
 
     /// <summary>Whether datums are so large that the transport's buffers fill.</summary>
-    public bool IsFat { get; }
+    public bool HasLargeMessages { get; }
 
     public int BufferSize { get; }
 
@@ -116,7 +116,7 @@ internal sealed class StreamsPlan
     public bool RequiresTicket { get; }
 
     /// <summary>Whether producers restrict access.</summary>
-    public bool HasRule => RequiresTag || RequiresTicket;
+    public bool HasAccessRule => RequiresTag || RequiresTicket;
 
     public bool HasFastBackoff { get; }
 
@@ -124,7 +124,7 @@ internal sealed class StreamsPlan
     public IReadOnlyList<bool> IsEligible { get; }
 
     /// <summary>The number of consumers that each producer has when there are no faults.</summary>
-    public int Places { get; }
+    public int ExpectedConsumers { get; }
 
     /// <summary>The number of consumers that a producer needs to be online.</summary>
     public int MinimumOnline { get; }
@@ -142,7 +142,7 @@ internal sealed class StreamsPlan
     public bool IsOneSided { get; }
 
     /// <summary>Whether streams are withdrawn while datums still wait to be sent.</summary>
-    public bool EndsBusily { get; }
+    public bool ClosesWithBacklog { get; }
 
     /// <summary>Per consumer: whether it reads slowly before the quiet phase.</summary>
     public IReadOnlyList<bool> IsSlow { get; }
@@ -169,7 +169,7 @@ internal sealed class StreamsPlan
         + $"pause {Pause.TotalMilliseconds:0} ms, latency {MaxLatency.TotalMilliseconds:0} ms, loss {Loss:0.000}, "
         + $"max consumers {MaxConsumers}, tag {RequiresTag}, ticket {RequiresTicket}, "
         + $"online from {MinimumOnline}, topics {string.Join(' ', Wanted)}, "
-        + $"one-sided {IsOneSided}, ends busily {EndsBusily}, faults {string.Join("; ", Faults)}";
+        + $"one-sided {IsOneSided}, ends busily {ClosesWithBacklog}, faults {string.Join("; ", Faults)}";
 
     private StreamFault DrawFault(FaultKind[] kinds)
     {

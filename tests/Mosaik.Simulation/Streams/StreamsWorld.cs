@@ -15,8 +15,8 @@ internal sealed class StreamsWorld : NodeWorld
     /// <summary>Shorter than the drain timeout of 0.5 s, but longer than any round trip.</summary>
     private const double IdleCloseSeconds = 0.45;
 
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan MeetInterval = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan SyncInterval = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan SyncLimit = TimeSpan.FromSeconds(5);
 
     private readonly Dictionary<(int Producer, int Life), MergedOrder> _merged = [];
@@ -31,7 +31,7 @@ internal sealed class StreamsWorld : NodeWorld
         Transports.Links.Default = Links(Plan.MaxLatency, Plan.Loss);
         Ledger = new StreamsLedger(this);
         Codec = new DatumCodec(this);
-        Welcome = new Welcome(Time);
+        Credentials = new SimulatedCredentials(Time);
         Producers = [.. Enumerable.Range(0, Plan.Producers).Select(i => new ProducerNode(this, i))];
         Consumers = [.. Enumerable.Range(0, Plan.Consumers).Select(i => new ConsumerNode(this, i))];
     }
@@ -45,14 +45,14 @@ internal sealed class StreamsWorld : NodeWorld
 
     public DatumCodec Codec { get; }
 
-    public Welcome Welcome { get; }
+    public SimulatedCredentials Credentials { get; }
 
     public IReadOnlyList<ProducerNode> Producers { get; }
 
     public IReadOnlyList<ConsumerNode> Consumers { get; }
 
     /// <summary>Whether consumers filter locally, because some producers ignore criteria.</summary>
-    public bool IsChosenByConsumers => IsMixed && Plan.HasCriteria;
+    public bool ConsumersFilterLocally => IsMixed && Plan.HasCriteria;
 
     /// <summary>Whether a connected consumer may miss datums.</summary>
     public bool MayMiss => Plan.Policy == LagPolicy.Skip;
@@ -73,10 +73,10 @@ internal sealed class StreamsWorld : NodeWorld
     public ConsumerNode ConsumerOf(ChannelInfo channel) =>
         Consumers.First(consumer => consumer.Id == channel.ConsumerId);
 
-    public MergedOrder Merged(int producer, int life)
+    public MergedOrder Merged(int producer, int generation)
     {
-        if (!_merged.TryGetValue((producer, life), out var merged))
-            _merged[(producer, life)] = merged = new MergedOrder();
+        if (!_merged.TryGetValue((producer, generation), out var merged))
+            _merged[(producer, generation)] = merged = new MergedOrder();
         return merged;
     }
 
@@ -92,7 +92,7 @@ internal sealed class StreamsWorld : NodeWorld
             SecretKey = key,
             MeterFactory = drops,
             TransportFactory = transport,
-            Streams = new StreamsOptions { IsPlain = producer is { } index && IsPlain(index) },
+            Streams = new StreamsOptions { EmulatesRust = producer is { } index && IsPlain(index) },
         };
         return StartNodeAsync(name, options, tags);
     }
@@ -117,11 +117,11 @@ internal sealed class StreamsWorld : NodeWorld
             await producer.StartAsync();
         foreach (var consumer in Consumers)
             await consumer.StartAsync();
-        var meeting = Spawn("meeting", MeetAsync);
+        var sync = Spawn("meeting", SyncCatalogsAsync);
         var watch = Spawn("watch", WatchAsync);
         var faults = new StreamsFaults(this);
-        Task[] troubles = [.. Plan.Faults.Select(fault => Spawn(fault.ToString(), () => faults.RunAsync(fault)))];
-        await Task.WhenAll(troubles);
+        Task[] faultTasks = [.. Plan.Faults.Select(fault => Spawn(fault.ToString(), () => faults.RunAsync(fault)))];
+        await Task.WhenAll(faultTasks);
         await DelayAsync(Plan.FaultsEnd - Now);
         Transports.Links.Heal();
         Transports.Links.Default = Links(Plan.MaxLatency, 0);
@@ -138,46 +138,46 @@ internal sealed class StreamsWorld : NodeWorld
         foreach (var producer in Producers)
             producer.CheckCounts();
         await watch;
-        await ShutDownAsync(meeting);
+        await ShutDownAsync(sync);
     }
 
     private async Task WatchAsync()
     {
         ProgressWatch[] progress = [.. Producers.Select(producer => new ProgressWatch(this, producer))];
         SubscriptionWatch[] subscriptions = [.. Producers.Select(static producer => producer.Subscriptions)];
-        while (!IsStopping || Producers.Any(static producer => producer.Writers > 0))
+        while (!IsStopping || Producers.Any(static producer => producer.PendingWrites > 0))
         {
-            await DelayAsync(LookInterval);
+            await DelayAsync(PollInterval);
             foreach (var watch in progress)
-                watch.Look();
+                watch.Check();
             foreach (var watch in subscriptions)
-                watch.Look();
+                watch.Check();
         }
     }
 
     /// <summary>Periodically exchanges peer entries between all consumers and producers.</summary>
-    private async Task MeetAsync()
+    private async Task SyncCatalogsAsync()
     {
         while (!IsStopping)
         {
             await Task.WhenAll(
                 from consumer in Consumers
                 from producer in Producers
-                select MeetAsync(consumer.Network, producer.Network));
-            await DelayAsync(MeetInterval);
+                select SyncCatalogsAsync(consumer.Network, producer.Network));
+            await DelayAsync(SyncInterval);
         }
     }
 
-    private async Task MeetAsync(Network? a, Network? b)
+    private async Task SyncCatalogsAsync(Network? a, Network? b)
     {
         if (a is null || b is null)
             return;
         try
         {
-            var meeting = Plan.IsOneSided
+            var sync = Plan.IsOneSided
                 ? a.Discovery.FeedAsync(b.Discovery.Me).AsTask()
                 : a.SyncWithAsync(b.Local.Address).AsTask();
-            await meeting.WaitAsync(SyncLimit, Time);
+            await sync.WaitAsync(SyncLimit, Time);
         }
         catch (Exception e) when (e is MosaikException or TimeoutException or OperationCanceledException)
         {
@@ -200,14 +200,14 @@ internal sealed class StreamsWorld : NodeWorld
             30, "ST-5", "nobody goes on who is not accepted");
     }
 
-    private async Task ShutDownAsync(Task meeting)
+    private async Task ShutDownAsync(Task sync)
     {
-        await ExpectAsync(meeting, 20, "ST-8", "the last sync has ended");
+        await ExpectAsync(sync, 20, "ST-8", "the last sync has ended");
         foreach (var producer in Producers)
         {
             // Every second producer closes its stream first. With an empty backlog, that takes one round trip.
-            if (producer.Index % 2 == 0 && Plan.EndsBusily)
-                await producer.CloseBusilyAsync();
+            if (producer.Index % 2 == 0 && Plan.ClosesWithBacklog)
+                await producer.CloseWithBacklogAsync();
             else if (producer.Index % 2 == 0)
                 await producer.CloseAsync(IdleCloseSeconds);
             await producer.StopAsync();
@@ -221,10 +221,10 @@ internal sealed class StreamsWorld : NodeWorld
     private bool AllConnected()
     {
         var eligible = Plan.IsEligible.Count(static eligible => eligible);
-        var places = Plan.Places;
-        return Producers.All(p => p.ConnectedConsumers == places)
-            && Consumers.Sum(static c => c.ConnectedProducers) == places * Plan.Producers
+        var expected = Plan.ExpectedConsumers;
+        return Producers.All(p => p.ConnectedConsumers == expected)
+            && Consumers.Sum(static c => c.ConnectedProducers) == expected * Plan.Producers
             && Consumers.All(
-                c => places < eligible || c.ConnectedProducers == (IsEligible(c.Index) ? Plan.Producers : 0));
+                c => expected < eligible || c.ConnectedProducers == (IsEligible(c.Index) ? Plan.Producers : 0));
     }
 }

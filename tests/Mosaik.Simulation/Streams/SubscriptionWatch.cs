@@ -29,18 +29,18 @@ internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
     private readonly Dictionary<ChannelInfo, TimeSpan> _notAllowedSince = [];
     private readonly Dictionary<ConsumerNode, TimeSpan> _outdatedSince = [];
     private readonly Dictionary<ConsumerNode, TimeSpan> _waitingSince = [];
-    private readonly Dictionary<ConsumerNode, TimeSpan> _welcomeSince = [];
+    private readonly Dictionary<ConsumerNode, TimeSpan> _authorizedSince = [];
 
     /// <summary>Tracks a channel, which may close before the next poll.</summary>
-    public void Note(ChannelInfo channel) => _channels.TryAdd(channel, world.Now - (channel.Uptime ?? TimeSpan.Zero));
+    public void Track(ChannelInfo channel) => _channels.TryAdd(channel, world.Now - (channel.Uptime ?? TimeSpan.Zero));
 
     /// <summary>Called a few times per second.</summary>
-    public void Look()
+    public void Check()
     {
-        CheckEnds();
+        CheckCloseReasons();
         foreach (var consumer in world.Consumers)
         {
-            Time(
+            FailIfPersists(
                 _outdatedSince, consumer, consumer.IsOutdated(owner), RestartLimit, "ST-9",
                 $"c{consumer.Index} stays connected with a process of p{owner.Index} that is no more");
         }
@@ -49,7 +49,7 @@ internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
         {
             _notAllowedSince.Clear();
             _waitingSince.Clear();
-            _welcomeSince.Clear();
+            _authorizedSince.Clear();
             return;
         }
 
@@ -58,26 +58,26 @@ internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
             world.Fail("ST-5", $"p{owner.Index} has {channels.Count} consumers, more than {world.Plan.MaxConsumers}");
         foreach (var channel in channels)
         {
-            Note(channel);
-            Time(
-                _notAllowedSince, channel, IsWelcome(node, channel.ConsumerId) == false, RevocationLimit, "ST-5",
+            Track(channel);
+            FailIfPersists(
+                _notAllowedSince, channel, IsAuthorized(node, channel.ConsumerId) == false, RevocationLimit, "ST-5",
                 $"p{owner.Index} goes on with c{world.ConsumerOf(channel).Index}, which it does not accept any more");
         }
 
         foreach (var consumer in world.Consumers)
         {
-            var isOut = IsOut(consumer, channels);
-            Time(
-                _waitingSince, consumer, isOut && !world.Plan.HasRule && channels.Count < world.Plan.MaxConsumers,
+            var isUnsubscribed = IsUnsubscribed(consumer, channels);
+            FailIfPersists(
+                _waitingSince, consumer, isUnsubscribed && !world.Plan.HasAccessRule && channels.Count < world.Plan.MaxConsumers,
                 RefillLimit, "ST-9", $"p{owner.Index} has a place, and c{consumer.Index} does not take it");
-            Time(
-                _welcomeSince, consumer,
-                isOut && world.Plan.MaxConsumers == int.MaxValue && IsWelcome(node, consumer.Id) == true,
+            FailIfPersists(
+                _authorizedSince, consumer,
+                isUnsubscribed && world.Plan.MaxConsumers == int.MaxValue && IsAuthorized(node, consumer.Id) == true,
                 TriggerLimit, "ST-9", $"p{owner.Index} would accept c{consumer.Index} again, which does not ask");
         }
     }
 
-    private void CheckEnds()
+    private void CheckCloseReasons()
     {
         foreach (var (channel, since) in _channels)
         {
@@ -106,20 +106,20 @@ internal sealed class SubscriptionWatch(StreamsWorld world, ProducerNode owner)
     /// Whether both sides consider a consumer unsubscribed. Applies only to plans in which the cause must be a rejection or the loss of a
     /// healthy connection.
     /// </summary>
-    private bool IsOut(ConsumerNode consumer, IReadOnlyList<ChannelInfo> channels) =>
+    private bool IsUnsubscribed(ConsumerNode consumer, IReadOnlyList<ChannelInfo> channels) =>
         world.Plan is { IsGentle: true, Policy: LagPolicy.Skip }
         && consumer.Knows(owner) && !consumer.IsConnectedTo(owner)
         && !channels.Any(channel => channel.ConsumerId == consumer.Id);
 
     /// <summary>Whether a peer is authorized according to the producer's catalog; null if the peer is unknown.</summary>
-    private bool? IsWelcome(Network node, PeerId id) =>
-        node.Discovery.Catalog.GetKnown(id) is { } peer ? world.Welcome.IsShownBy(peer.Entry, world.Plan) : null;
+    private bool? IsAuthorized(Network node, PeerId id) =>
+        node.Discovery.Catalog.GetKnown(id) is { } peer ? world.Credentials.Authorizes(peer.Entry, world.Plan) : null;
 
-    private void Time<TKey>(
-        Dictionary<TKey, TimeSpan> since, TKey key, bool isSo, TimeSpan limit, string invariant, string what)
+    private void FailIfPersists<TKey>(
+        Dictionary<TKey, TimeSpan> since, TKey key, bool condition, TimeSpan limit, string invariant, string what)
         where TKey : notnull
     {
-        if (!isSo)
+        if (!condition)
             since.Remove(key);
         else if (!since.TryAdd(key, world.Now) && world.Now - since[key] > limit)
             world.Fail(invariant, what);

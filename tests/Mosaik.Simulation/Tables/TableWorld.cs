@@ -34,7 +34,7 @@ internal sealed class TableWorld : NodeWorld
 
     public override void OnError(string node, string message, Exception? exception)
     {
-        if (!NodeDisk.IsOfCrash(exception))
+        if (!NodeDisk.IsCausedByCrash(exception))
             base.OnError(node, message, exception);
     }
 
@@ -62,7 +62,7 @@ internal sealed class TableWorld : NodeWorld
         await UntilAsync(
             () => _running.TrueForAll(r => _history.WatchersHave(r.Client.Dump())),
             60, "a watcher has the table's content", "all replicas and watchers agree", TimeSpan.FromSeconds(1));
-        _history.Judge(_running[0].Client.Dump());
+        _history.Check(_running[0].Client.Dump());
     }
 
     private Task SettleAsync() => UntilAsync(

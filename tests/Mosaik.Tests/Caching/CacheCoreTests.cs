@@ -8,10 +8,10 @@ namespace Mosaik.Tests.Caching;
 /// <summary>Unit tests of the cache protocol's core.</summary>
 public sealed class CacheCoreTests
 {
-    private static readonly CacheSettings Tiny = CoreNet.Usual with { MaxBytes = 4 * (CacheEntry.Overhead + 8) };
+    private static readonly CacheSettings Tiny = CoreNet.Defaults with { MaxBytes = 4 * (CacheEntry.Overhead + 8) };
 
     [Fact]
-    public void What_is_read_least_makes_room()
+    public void The_least_read_entries_are_evicted()
     {
         var net = new CoreNet(Tiny).With(1);
         net.Write(0, 0, 0);
@@ -26,9 +26,9 @@ public sealed class CacheCoreTests
     }
 
     [Fact]
-    public void What_has_expired_gives_its_memory_back()
+    public void Expired_entries_free_their_memory()
     {
-        var net = new CoreNet(CoreNet.Usual).With(2);
+        var net = new CoreNet(CoreNet.Defaults).With(2);
         net.Write(0, 1, 1, new Expiry(TimeSpan.FromSeconds(1)));
         net.Write(0, 2, null);
         net.Run(11);
@@ -36,9 +36,9 @@ public sealed class CacheCoreTests
     }
 
     [Fact]
-    public void A_write_that_is_late_lives_no_longer_for_it()
+    public void A_delayed_write_expires_at_its_original_time()
     {
-        var net = new CoreNet(CoreNet.Usual).With(2);
+        var net = new CoreNet(CoreNet.Defaults).With(2);
         net.Delays = static (_, _) => [700];
         net.Write(0, 1, 1, new Expiry(TimeSpan.FromSeconds(1)));
         net.Run(0.9);
@@ -49,9 +49,9 @@ public sealed class CacheCoreTests
 
     [Theory]
     [InlineData(0, 1), InlineData(1, 0)]
-    public void Of_nodes_that_have_met_the_later_write_wins_whatever_their_clocks_say(int first, int second)
+    public void The_last_write_wins_between_previously_connected_nodes_despite_clock_skew(int first, int second)
     {
-        var net = new CoreNet(CoreNet.Usual);
+        var net = new CoreNet(CoreNet.Defaults);
         net.Start(0, TimeSpan.FromDays(400));
         net.Start(1);
         net.Run(4);
@@ -66,7 +66,7 @@ public sealed class CacheCoreTests
     }
 
     [Fact]
-    public void A_removal_that_has_made_room_is_not_undone_by_a_node_that_has_not_heard_it()
+    public void An_evicted_tombstone_is_not_undone_by_a_node_that_missed_the_removal()
     {
         var net = new CoreNet(Tiny).With(3);
         net.Write(0, 1, 1);
@@ -78,15 +78,15 @@ public sealed class CacheCoreTests
         net.Run(0.1);
         Assert.Null(net[1].Table.Find(CoreNet.Key(1)));
 
-        var lookup = net.Ask(1, 1);
+        var lookup = net.LookUp(1, 1);
         net.Run(0.1);
         Assert.Equal((1, LookupState.Missing), (net.Peek(2, 1), lookup.State));
     }
 
     [Fact]
-    public void Writes_that_were_missed_are_repeated_and_nothing_is_forgotten()
+    public void Missed_writes_are_resent_and_nothing_is_invalidated()
     {
-        var net = new CoreNet(CoreNet.Usual).With(2);
+        var net = new CoreNet(CoreNet.Defaults).With(2);
         net.Write(0, 1, 1);
         net.Write(0, 2, 2);
         net.Run(0.1);
@@ -96,7 +96,7 @@ public sealed class CacheCoreTests
         net.Run(600);
         net.Delays = static (_, _) => [1];
         net.Run(1.1);
-        Assert.Equal((null, 2, 3, 0), (net.Peek(1, 1), net.Peek(1, 2), net.Peek(0, 3), net.Forgotten));
+        Assert.Equal((null, 2, 3, 0), (net.Peek(1, 1), net.Peek(1, 2), net.Peek(0, 3), net.Invalidated));
     }
 
     [Theory]
@@ -104,7 +104,7 @@ public sealed class CacheCoreTests
     [InlineData(30, true)]
     public void A_link_that_returns_in_one_direction_first_costs_entries_only_if_the_other_stays_down(int seconds, bool losesEntries)
     {
-        var net = new CoreNet(CoreNet.Usual).With(2);
+        var net = new CoreNet(CoreNet.Defaults).With(2);
         net.Write(0, 1, 1);
         net.Write(0, 2, 2);
         net.Run(0.1);
@@ -116,13 +116,13 @@ public sealed class CacheCoreTests
         Assert.Equal(losesEntries ? null : 2, net.Peek(1, 2));
         net.Delays = static (_, _) => [1];
         net.Run(10);
-        Assert.Equal((null, 2, losesEntries), (net.Peek(1, 1), net.Peek(0, 2), net.Forgotten > 0));
+        Assert.Equal((null, 2, losesEntries), (net.Peek(1, 1), net.Peek(0, 2), net.Invalidated > 0));
     }
 
     [Fact]
     public void Nodes_that_miss_the_same_write_copy_from_the_node_that_has_it()
     {
-        var net = new CoreNet(CoreNet.Usual).With(4);
+        var net = new CoreNet(CoreNet.Defaults).With(4);
         net.Write(0, 1, 1);
         net.Write(0, 2, 2);
         net.Run(0.1);
@@ -130,14 +130,14 @@ public sealed class CacheCoreTests
         net.Write(3, 1, null);
         net.Cores.Remove(3);
         net.Run(15);
-        Assert.True(net.Forgotten > 0);
-        Assert.All(net.Cores.Keys, place => Assert.Equal((null, 2), (net.Peek(place, 1), net.Peek(place, 2))));
+        Assert.True(net.Invalidated > 0);
+        Assert.All(net.Cores.Keys, slot => Assert.Equal((null, 2), (net.Peek(slot, 1), net.Peek(slot, 2))));
     }
 
     [Fact]
     public void Links_that_return_one_by_one_after_a_partition_cost_no_entry()
     {
-        var net = new CoreNet(CoreNet.Usual).With(3);
+        var net = new CoreNet(CoreNet.Defaults).With(3);
         net.Write(0, 1, 1);
         net.Write(0, 2, 2);
         net.Run(0.1);
@@ -148,13 +148,13 @@ public sealed class CacheCoreTests
         net.Run(11);
         net.Delays = static (_, _) => [1];
         net.Run(2);
-        Assert.Equal((null, 2, 0), (net.Peek(2, 1), net.Peek(2, 2), net.Forgotten));
+        Assert.Equal((null, 2, 0), (net.Peek(2, 1), net.Peek(2, 2), net.Invalidated));
     }
 
     [Fact]
-    public void What_cannot_be_repeated_makes_all_that_is_older_go_bit_by_bit()
+    public void A_write_that_cannot_be_resent_gradually_invalidates_all_older_entries()
     {
-        var net = new CoreNet(CoreNet.Usual).With(3);
+        var net = new CoreNet(CoreNet.Defaults).With(3);
         for (var key = 0; key < 1000; key++)
             net.Write(0, key, key);
         net.Run(0.1);
@@ -166,7 +166,7 @@ public sealed class CacheCoreTests
         net.Cores.Remove(0);
         net.Cores.Remove(1);
         net.Write(2, 1000, 1000);
-        while (net.Forgotten == 0 && net.Now < TimeSpan.FromSeconds(20))
+        while (net.Invalidated == 0 && net.Now < TimeSpan.FromSeconds(20))
             net.Run(0.01);
         for (var left = 800; left >= 0; left -= 200)
         {
@@ -178,11 +178,11 @@ public sealed class CacheCoreTests
     }
 
     [Fact]
-    public void A_removal_that_was_missed_is_undone_neither_by_an_answer_nor_by_a_maker()
+    public void A_missed_removal_is_not_undone_by_a_lookup_response_or_a_value_factory()
     {
-        var net = new CoreNet(CoreNet.Usual with { LoggedWrites = 1, InvalidationSpread = TimeSpan.Zero }).With(3);
+        var net = new CoreNet(CoreNet.Defaults with { LoggedWrites = 1, InvalidationSpread = TimeSpan.Zero }).With(3);
         net.Write(0, 1, 1);
-        var making = net.Ask(1, 2, makes: true);
+        var making = net.LookUp(1, 2, hasFactory: true);
         net.Run(0.1);
         Assert.Equal(LookupState.Computing, making.State);
 
@@ -192,15 +192,15 @@ public sealed class CacheCoreTests
         net.Delays = static (from, to) => (from, to) == (0, 2) ? [] : [1];
         net.Write(0, 3, 3);
         net.Run(0.3);
-        var lookup = net.Ask(1, 1);
+        var lookup = net.LookUp(1, 1);
         net.Run(0.1);
         Assert.Equal((1, LookupState.Missing, LookupState.Superseded), (net.Peek(2, 1), lookup.State, making.State));
     }
 
     [Fact]
-    public void Who_has_to_forget_copies_what_another_node_has()
+    public void A_node_that_must_invalidate_its_entries_copies_them_from_another_node()
     {
-        var net = new CoreNet(CoreNet.Usual with { MessageBytes = 256 }).With(3);
+        var net = new CoreNet(CoreNet.Defaults with { MessageBytes = 256 }).With(3);
         for (var key = 0; key < 100; key++)
             net.Write(0, key, key);
         net.Run(0.1);
@@ -208,14 +208,14 @@ public sealed class CacheCoreTests
         net.Write(0, 7, null);
         net.Cores.Remove(0);
         net.Run(15);
-        Assert.Equal(100, net.Forgotten);
+        Assert.Equal(100, net.Invalidated);
         Assert.Equal([7], Enumerable.Range(0, 100).Where(key => net.Peek(2, key) is null));
     }
 
     [Fact]
     public void A_read_elsewhere_does_not_bring_back_what_was_removed()
     {
-        var net = new CoreNet(CoreNet.Usual).With(2);
+        var net = new CoreNet(CoreNet.Defaults).With(2);
         net.Write(0, 1, 1, CoreNet.Forever with { Sliding = TimeSpan.FromSeconds(4) });
         net.Run(2);
         net.Write(0, 1, null);
@@ -229,9 +229,9 @@ public sealed class CacheCoreTests
     }
 
     [Fact]
-    public void Writers_that_have_ended_are_forgotten_and_cost_newcomers_nothing()
+    public void Stopped_writers_are_pruned_and_cause_no_invalidation_on_joining_nodes()
     {
-        var net = new CoreNet(CoreNet.Usual).With(2);
+        var net = new CoreNet(CoreNet.Defaults).With(2);
         net.Write(1, 1, 1);
         net.Run(0.1);
         net.Cores.Remove(1);
@@ -240,13 +240,13 @@ public sealed class CacheCoreTests
         net.Received = (_, message) => told = Math.Max(told, message.Writers.Count);
         net.Start(2);
         net.Run(10);
-        Assert.Equal((1, 1, 0), (told, net.Peek(2, 1), net.Forgotten));
+        Assert.Equal((1, 1, 0), (told, net.Peek(2, 1), net.Invalidated));
     }
 
     [Fact]
     public void A_write_that_a_silent_member_has_not_acknowledged_is_unconfirmed_until_that_member_has_left()
     {
-        var net = new CoreNet(CoreNet.Usual).With(2);
+        var net = new CoreNet(CoreNet.Defaults).With(2);
         var first = net[0].Write(CoreNet.Key(1), null, default, net.Now, isAwaited: true);
         net.Run(0.3);
         net.Delays = static (_, _) => [];
@@ -260,7 +260,7 @@ public sealed class CacheCoreTests
     [Fact]
     public void A_node_of_the_first_releases_gets_whole_values_and_obeys_a_clear()
     {
-        var net = new CoreNet(CoreNet.Usual with { ChunkBytes = 1 }) { Legacy = { 2 } }.With(3);
+        var net = new CoreNet(CoreNet.Defaults with { ChunkBytes = 1 }) { Legacy = { 2 } }.With(3);
         net.Write(0, 1, 1_000_000);
         net.Write(2, 2, 2);
         net.Run(0.1);
@@ -269,17 +269,17 @@ public sealed class CacheCoreTests
         net[0].RemoveByPrefix([], net.Now);
         net.Flush(0);
         net.Run(0.1);
-        var lookup = net.Ask(1, 1);
+        var lookup = net.LookUp(1, 1);
         net.Run(6);
         Assert.Equal(LookupState.Missing, lookup.State);
-        Assert.All(net.Cores.Keys, place => Assert.Equal((null, null), (net.Peek(place, 1), net.Peek(place, 2))));
+        Assert.All(net.Cores.Keys, slot => Assert.Equal((null, null), (net.Peek(slot, 1), net.Peek(slot, 2))));
     }
 
     [Fact]
-    public void No_bytes_make_a_core_fail()
+    public void Fuzzed_messages_do_not_crash_the_core()
     {
         var (random, samples) = (new SimulationRandom(1), new List<byte[]>());
-        var net = new CoreNet(CoreNet.Usual with { ChunkBytes = 1 }).With(1);
+        var net = new CoreNet(CoreNet.Defaults with { ChunkBytes = 1 }).With(1);
         net.Received = (_, message) =>
         {
             var bytes = new ArrayBufferWriter<byte>();
@@ -288,7 +288,7 @@ public sealed class CacheCoreTests
         };
         net.Write(0, 1, 1, new Expiry(TimeSpan.FromHours(1), TimeSpan.FromMinutes(1)));
         net.Start(1);
-        net.Ask(1, 1, makes: true);
+        net.LookUp(1, 1, hasFactory: true);
         net.Run(3.1);
         net.Write(1, 2, null);
         net.Write(1, 3, 1_000_000);
@@ -307,7 +307,7 @@ public sealed class CacheCoreTests
                 continue;
             var now = net.Now + TimeSpan.FromMilliseconds(i);
             if (++taken % 50 == 0)
-                core = new CacheCore(1, CoreNet.Usual, 0);
+                core = new CacheCore(1, CoreNet.Defaults, 0);
             message.Assembled = chunks.Add(node, message);
             core.Receive(node, message, now);
             core.OnTick(now);

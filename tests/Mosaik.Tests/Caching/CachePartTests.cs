@@ -8,50 +8,50 @@ public sealed class CachePartTests
 {
     private const ulong Self = 5, Other = 2;
 
-    private static readonly CacheSettings Usual = CoreNet.Usual;
+    private static readonly CacheSettings Defaults = CoreNet.Defaults;
     private static readonly PeerId Node = SecretKey.FromText("other").PeerId;
 
     private readonly WriterSet _writers = new(Self);
 
     [Theory, InlineData(true), InlineData(false)]
-    public void Who_is_making_a_value_comes_before_an_earlier_claim(bool isMaking)
+    public void A_running_value_factory_has_priority_over_an_earlier_claim(bool isMaking)
     {
-        var lookups = new LookupSet(Self, Usual, _writers, new CacheClock(1000)) { IsSettled = isMaking };
+        var lookups = new LookupSet(Self, Defaults, _writers, new CacheClock(1000)) { AreKnownPeersConnected = isMaking };
         lookups.Start(CoreNet.Key(1), hasFactory: true, 0, default);
         Assert.Equal(isMaking, lookups.HasPriority(CoreNet.Key(1), claim: 1, Other));
     }
 
     [Fact]
-    public void One_lookup_too_many_finds_nothing_at_once()
+    public void A_lookup_beyond_the_pending_limit_completes_immediately()
     {
-        var lookups = new LookupSet(Self, Usual, _writers, new CacheClock(1000));
+        var lookups = new LookupSet(Self, Defaults, _writers, new CacheClock(1000));
         for (var key = 0; key <= CacheSettings.MaxPending; key++)
             lookups.Start(CoreNet.Key(key), hasFactory: false, 0, default);
         Assert.Equal(CoreNet.Key(CacheSettings.MaxPending), Assert.Single(lookups.Completed).Key);
     }
 
     [Fact]
-    public void A_copy_takes_only_the_next_page_of_a_source_that_knows_enough_and_begins_anew_when_that_stays_away()
+    public void A_refill_accepts_only_the_next_page_of_an_up_to_date_source_and_restarts_on_silence()
     {
-        var (refill, source) = (new Refill(Usual, _writers, new CacheTable(1024, static _ => { })), _writers.Add(Other));
+        var (refill, source) = (new Refill(Defaults, _writers, new CacheTable(1024, static _ => { })), _writers.Add(Other));
         (source.Node, source.LastReceivedAt, source.ReceivesFromUs, source.ValueCount) = (Node, 0, true, 10);
         refill.Schedule();
         refill.Advance(0);
-        Assert.Equal((false, false, true), (Takes(0, isVouchedFor: false), Takes(1, isVouchedFor: true), Takes(0, isVouchedFor: true)));
+        Assert.Equal((false, false, true), (Accepts(0, isVouchedFor: false), Accepts(1, isVouchedFor: true), Accepts(0, isVouchedFor: true)));
 
-        refill.Advance(Usual.SilenceTicks);
+        refill.Advance(Defaults.SilenceTicks);
         Assert.Equal(1, refill.Request?.Number);
-        refill.Advance(Usual.SilenceTicks + 1);
+        refill.Advance(Defaults.SilenceTicks + 1);
         Assert.Equal(0, refill.Request?.Number);
 
-        bool Takes(long page, bool isVouchedFor) => refill.OnPage(source, new CachePage(Self, page, IsLast: false, []), isVouchedFor, 0);
+        bool Accepts(long page, bool isVouchedFor) => refill.OnPage(source, new CachePage(Self, page, IsLast: false, []), isVouchedFor, 0);
     }
 
     [Fact]
-    public void Sixteen_nodes_copy_at_a_time()
+    public void At_most_sixteen_refills_are_served_at_a_time()
     {
-        var (table, served) = (new CacheTable(Usual.MaxBytes, _writers.OnDropped), 0);
-        var copies = new RefillServer(Usual, table, new Transfers(Usual, table, _writers));
+        var (table, served) = (new CacheTable(Defaults.MaxBytes, _writers.OnDropped), 0);
+        var copies = new RefillServer(Defaults, table, new ChunkSender(Defaults, table, _writers));
         for (var node = 0UL; node < 20; node++)
             copies.OnRequest(_writers.Add(node), 0, 0);
         while (copies.Recipient is { } to && copies.TakeDue(to, default) is not null)
@@ -60,7 +60,7 @@ public sealed class CachePartTests
     }
 
     [Fact]
-    public void The_writer_that_was_heard_longest_ago_makes_room()
+    public void The_writer_that_has_been_silent_longest_is_evicted()
     {
         for (var id = 0; id <= WriterSet.MaxWriters; id++)
             _writers.Add(100 + (ulong)id).LastReceivedAt = id == 7 ? 0 : 1;
@@ -94,7 +94,7 @@ public sealed class CachePartTests
     [Theory, InlineData(1, false), InlineData(2, true)]
     public void A_read_elsewhere_prolongs_only_the_value_that_was_read(long number, bool lives)
     {
-        var (core, key, second) = (new CacheCore(Self, Usual, 1000), CoreNet.Key(1), TimeSpan.FromSeconds(1));
+        var (core, key, second) = (new CacheCore(Self, Defaults, 1000), CoreNet.Key(1), TimeSpan.FromSeconds(1));
         core.Write(key, CoreNet.Value(1), CoreNet.Forever with { Sliding = 4 * second }, default);
         var first = core.Table.Find(key)!.Version; // it was written
         core.Write(key, CoreNet.Value(2), CoreNet.Forever with { Sliding = 4 * second }, default);
@@ -105,24 +105,24 @@ public sealed class CachePartTests
     }
 
     [Theory, InlineData(0, true), InlineData(1, false)]
-    public void A_value_that_is_too_large_for_this_node_only_takes_the_old_one_away(int excess, bool isKept)
+    public void A_value_too_large_for_this_node_only_removes_the_old_value(int excess, bool isKept)
     {
-        var (core, key) = (new CacheCore(Self, Usual, 1000), CoreNet.Key(1));
+        var (core, key) = (new CacheCore(Self, Defaults, 1000), CoreNet.Key(1));
         core.Write(key, CoreNet.Value(1), CoreNet.Forever, default);
-        var record = new CacheRecord(key, new CacheVersion(2000, Other, 1), new byte[Usual.MaxEntryBytes - key.Length + excess], CacheSettings.Forever);
-        core.Receive(Node, new CacheMessage { From = Other, Clock = 2000, After = new WriteMark(1, 2000), Writes = { record } }, default);
+        var record = new CacheRecord(key, new CacheVersion(2000, Other, 1), new byte[Defaults.MaxEntryBytes - key.Length + excess], CacheSettings.Forever);
+        core.Receive(Node, new CacheMessage { From = Other, Clock = 2000, After = new WriteWatermark(1, 2000), Writes = { record } }, default);
         Assert.Same(isKept ? record.Value : null, core.Table.Find(key)?.Value);
     }
 
     [Fact]
-    public void Sixteen_mebibytes_of_questions_wait_for_their_answers()
+    public void Pending_remote_lookups_are_limited_to_sixteen_mebibytes()
     {
-        var (core, message, answers) = (new CacheCore(Self, Usual, 1000), new CacheMessage { From = Other, Clock = 1000 }, 0);
+        var (core, message, answers) = (new CacheCore(Self, Defaults, 1000), new CacheMessage { From = Other, Clock = 1000 }, 0);
         var key = new byte[CacheSettings.MaxKeyBytes];
-        message.Questions.AddRange(Enumerable.Range(1, 1100).Select(id => new CacheQuestion(id, key, 0)));
+        message.LookupRequests.AddRange(Enumerable.Range(1, 1100).Select(id => new LookupRequest(id, key, 0)));
         core.Receive(Node, message, default);
         while (core.TakeMessage(default) is { } said)
-            answers += said.Answers.Count;
+            answers += said.LookupResponses.Count;
         Assert.Equal(1024, answers);
     }
 }

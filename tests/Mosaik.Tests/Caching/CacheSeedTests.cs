@@ -10,7 +10,7 @@ namespace Mosaik.Tests.Caching;
 /// </summary>
 public sealed class CacheSeedTests
 {
-    public enum Weather
+    public enum FaultLevel
     {
         /// <summary>Messages are delayed, duplicated and reordered.</summary>
         Calm,
@@ -23,13 +23,13 @@ public sealed class CacheSeedTests
     }
 
     [Theory]
-    [InlineData(Weather.Calm), InlineData(Weather.Lossy), InlineData(Weather.Stormy)]
-    public void Nothing_old_comes_back_and_all_agree_in_the_end(Weather weather)
+    [InlineData(FaultLevel.Calm), InlineData(FaultLevel.Lossy), InlineData(FaultLevel.Stormy)]
+    public void No_stale_value_returns_and_all_nodes_converge(FaultLevel faults)
     {
         var first = Setting("MOSAIK_CACHE_SEED", 1);
-        for (var seed = first; seed < first + Setting("MOSAIK_CACHE_SEEDS", weather == Weather.Stormy ? 100UL : 25); seed++)
+        for (var seed = first; seed < first + Setting("MOSAIK_CACHE_SEEDS", faults == FaultLevel.Stormy ? 100UL : 25); seed++)
         {
-            if (Record.Exception(new Story(seed, weather).Run) is { } failure)
+            if (Record.Exception(new Scenario(seed, faults).Run) is { } failure)
                 Assert.Fail($"MOSAIK_CACHE_SEED={seed} MOSAIK_CACHE_SEEDS=1: {failure}");
         }
     }
@@ -38,17 +38,17 @@ public sealed class CacheSeedTests
         Environment.GetEnvironmentVariable(name) is { } text ? ulong.Parse(text, CultureInfo.InvariantCulture) : usual;
 
     /// <summary>The run of one seed. Its expectations come from the calls and the messages, not from the cores' tables.</summary>
-    private sealed class Story
+    private sealed class Scenario
     {
         private const int Keys = 8, LongestCalmDelay = 40;
 
         private readonly SimulationRandom _random;
-        private readonly Weather _weather;
+        private readonly FaultLevel _faults;
         private readonly CacheSettings _settings;
         private readonly CoreNet _net;
-        private readonly int _places;
-        private readonly bool _hasRoom;
-        private readonly HashSet<(int From, int To)> _cuts = [];
+        private readonly int _slots;
+        private readonly bool _hasAmpleCapacity;
+        private readonly HashSet<(int From, int To)> _blockedLinks = [];
         private readonly Dictionary<(CacheCore Core, int Key), CacheVersion> _seen = [];
         private readonly Dictionary<long, CacheVersion> _versionOf = [];
         private readonly Dictionary<int, (CacheVersion Version, TimeSpan At, long? Value)> _latest = [];
@@ -56,16 +56,16 @@ public sealed class CacheSeedTests
         private readonly List<(CacheCore Core, int Key, CacheVersion Version)> _awaited = [];
         private bool _isOver;
 
-        public Story(ulong seed, Weather weather)
+        public Scenario(ulong seed, FaultLevel faults)
         {
-            (_random, _weather) = (new SimulationRandom(seed), weather);
-            (_places, _hasRoom) = (2 + Below(3), Below(3) == 0);
-            _settings = CoreNet.Usual with
+            (_random, _faults) = (new SimulationRandom(seed), faults);
+            (_slots, _hasAmpleCapacity) = (2 + Below(3), Below(3) == 0);
+            _settings = CoreNet.Defaults with
             {
-                MaxBytes = _hasRoom ? 1 << 20 : (2 + Below(5)) * (CacheEntry.Overhead + 8),
-                LoggedWrites = _hasRoom ? 65_536 : 1 << Below(6),
+                MaxBytes = _hasAmpleCapacity ? 1 << 20 : (2 + Below(5)) * (CacheEntry.Overhead + 8),
+                LoggedWrites = _hasAmpleCapacity ? 65_536 : 1 << Below(6),
                 MessageBytes = 1 << (5 + Below(5)),
-                ChunkBytes = _hasRoom || Below(2) == 0 ? 1024 : 1,
+                ChunkBytes = _hasAmpleCapacity || Below(2) == 0 ? 1024 : 1,
                 InvalidationSpread = TimeSpan.FromSeconds(Below(6)),
             };
             _net = new CoreNet(_settings) { Delays = Delays, Received = OnReceived, Stepped = Check };
@@ -73,19 +73,19 @@ public sealed class CacheSeedTests
 
         public void Run()
         {
-            for (var place = 0; place < _places; place++)
-                Start(place);
-            _net.Run(_weather == Weather.Stormy ? 0 : 3.1);
+            for (var slot = 0; slot < _slots; slot++)
+                Start(slot);
+            _net.Run(_faults == FaultLevel.Stormy ? 0 : 3.1);
             for (var step = 0; step < 150; step++)
             {
-                Step(Below(_places), Below(Keys));
+                Step(Below(_slots), Below(Keys));
                 _net.Run(Below(Below(8) == 0 ? 1500 : 60) / 1000.0);
             }
 
             _isOver = true;
-            _cuts.Clear();
+            _blockedLinks.Clear();
             _net.Run(25);
-            Assert.DoesNotContain(_lookups, l => _net.Cores.ContainsValue(l.Core) && l.Lookup.State == LookupState.Asking);
+            Assert.DoesNotContain(_lookups, l => _net.Cores.ContainsValue(l.Core) && l.Lookup.State == LookupState.Pending);
             Assert.DoesNotContain(_awaited, a => _net.Cores.ContainsValue(a.Core));
             for (var key = 0; key < Keys; key++)
                 CheckAgreement(key);
@@ -93,21 +93,21 @@ public sealed class CacheSeedTests
 
         private int Below(int bound) => _random.NextBelow(bound);
 
-        private void Start(int place) => _net.Start(place, TimeSpan.FromSeconds(Below(600)));
+        private void Start(int slot) => _net.Start(slot, TimeSpan.FromSeconds(Below(600)));
 
         private int[] Delays(int from, int to)
         {
-            var weather = _isOver ? Weather.Calm : _weather;
-            if (_cuts.Contains((from, to)) || Below(100) < weather switch { Weather.Calm => 0, Weather.Lossy => 3, _ => 15 })
+            var faults = _isOver ? FaultLevel.Calm : _faults;
+            if (_blockedLinks.Contains((from, to)) || Below(100) < faults switch { FaultLevel.Calm => 0, FaultLevel.Lossy => 3, _ => 15 })
                 return [];
-            var delay = 1 + Below(weather == Weather.Stormy && Below(10) == 0 ? 4000 : LongestCalmDelay);
+            var delay = 1 + Below(faults == FaultLevel.Stormy && Below(10) == 0 ? 4000 : LongestCalmDelay);
             return Below(20) == 0 ? [delay, 1 + Below(LongestCalmDelay)] : [delay];
         }
 
-        private void Step(int place, int key)
+        private void Step(int slot, int key)
         {
-            var core = _net[place];
-            switch (Below(_weather == Weather.Stormy ? 24 : 20))
+            var core = _net[slot];
+            switch (Below(_faults == FaultLevel.Stormy ? 24 : 20))
             {
                 case < 9:
                     var value = Below(3) == 0 ? null : (long?)_versionOf.Count;
@@ -116,46 +116,46 @@ public sealed class CacheSeedTests
                     var version = OnWritten(core, key, value, _net.Now);
                     if (isAwaited)
                         _awaited.Add((core, key, version));
-                    _net.Flush(place);
+                    _net.Flush(slot);
                     break;
                 case < 15:
-                    Read(place, key, makes: false);
+                    Read(slot, key, hasFactory: false);
                     break;
                 case < 20:
-                    for (var each = 0; each < _places; each++)
-                        Read(each, key, makes: true);
+                    for (var each = 0; each < _slots; each++)
+                        Read(each, key, hasFactory: true);
                     break;
                 case < 22:
-                    Cut(place, Below(_places), isWhole: Below(2) == 0);
+                    BlockLink(slot, Below(_slots), isolates: Below(2) == 0);
                     break;
                 case 22:
-                    _cuts.Clear();
+                    _blockedLinks.Clear();
                     break;
                 default:
-                    Start(place);
+                    Start(slot);
                     break;
             }
         }
 
-        private Expiry Expiry() => _hasRoom || Below(4) > 0
+        private Expiry Expiry() => _hasAmpleCapacity || Below(4) > 0
             ? CoreNet.Forever
             : new Expiry(TimeSpan.FromMilliseconds(1 + Below(5000)), TimeSpan.FromMilliseconds(Below(2) * Below(2000)));
 
-        private void Cut(int place, int other, bool isWhole)
+        private void BlockLink(int slot, int other, bool isolates)
         {
-            _cuts.Add((place, other));
-            for (var each = 0; isWhole && each < _places; each++)
-                _cuts.UnionWith([(place, each), (each, place)]);
+            _blockedLinks.Add((slot, other));
+            for (var each = 0; isolates && each < _slots; each++)
+                _blockedLinks.UnionWith([(slot, each), (each, slot)]);
         }
 
-        private void Read(int place, int key, bool makes)
+        private void Read(int slot, int key, bool hasFactory)
         {
-            var core = _net[place];
+            var core = _net[slot];
             if (core.Table.Find(CoreNet.Key(key)) is not { } entry || !entry.IsLiveAt(_net.Now))
-                _lookups.Add((core, core.StartLookup(CoreNet.Key(key), makes, _net.Now)));
+                _lookups.Add((core, core.StartLookup(CoreNet.Key(key), hasFactory, _net.Now)));
             else if (entry.RecordRead(_net.Now))
                 core.QueueRenewal(entry, _net.Now);
-            _net.Flush(place);
+            _net.Flush(slot);
         }
 
         private CacheVersion OnWritten(CacheCore core, int key, long? value, TimeSpan countsFrom)
@@ -166,7 +166,7 @@ public sealed class CacheSeedTests
             var hasEarlier = _latest.TryGetValue(key, out var latest);
             if (!hasEarlier || version.IsAfter(latest.Version))
                 _latest[key] = (version, countsFrom, value);
-            else if (_weather == Weather.Calm)
+            else if (_faults == FaultLevel.Calm)
                 Assert.True(countsFrom - latest.At <= TimeSpan.FromMilliseconds(2 * LongestCalmDelay), "an earlier write has won");
             See(core, key, version);
             return version;
@@ -203,7 +203,7 @@ public sealed class CacheSeedTests
             while (core.Completed.TryDequeue(out var lookup))
             {
                 if (lookup.State == LookupState.Computing)
-                    Make(core, lookup);
+                    RunFactory(core, lookup);
             }
 
             _awaited.RemoveAll(write => write.Core == core && write.Version.Number <= core.Delivered && CheckDelivered(write.Key, write.Version));
@@ -215,15 +215,15 @@ public sealed class CacheSeedTests
         /// </summary>
         private bool CheckDelivered(int key, CacheVersion version)
         {
-            if (_weather == Weather.Calm && _hasRoom)
+            if (_faults == FaultLevel.Calm && _hasAmpleCapacity)
                 Assert.DoesNotContain(_net.Cores.Values, core => LiveVersion(core, key) is { } has && version.IsAfter(has));
             return true;
         }
 
-        private void Make(CacheCore core, Lookup lookup)
+        private void RunFactory(CacheCore core, Lookup lookup)
         {
             var (key, since) = (KeyOf(lookup.Key), _net.Now);
-            if (_weather == Weather.Calm)
+            if (_faults == FaultLevel.Calm)
                 Assert.DoesNotContain(_lookups, l => l.Core != core && l.Lookup.State == LookupState.Computing && KeyOf(l.Lookup.Key) == key);
             _net.Later(TimeSpan.FromMilliseconds(Below(700)), () =>
             {
@@ -250,15 +250,15 @@ public sealed class CacheSeedTests
         /// </summary>
         private void CheckAgreement(int key)
         {
-            var lookups = _net.Cores.Keys.Where(place => _net.Peek(place, key) is null).Select(place => _net.Ask(place, key)).ToArray();
+            var lookups = _net.Cores.Keys.Where(slot => _net.Peek(slot, key) is null).Select(slot => _net.LookUp(slot, key)).ToArray();
             _net.Run(0.5);
-            Assert.DoesNotContain(lookups, static l => l.State == LookupState.Asking);
-            foreach (var (place, core) in _net.Cores)
+            Assert.DoesNotContain(lookups, static l => l.State == LookupState.Pending);
+            foreach (var (slot, core) in _net.Cores)
             {
                 if (LiveVersion(core, key) is { } version)
                     Assert.DoesNotContain(_net.Cores.Values, other => _seen.GetValueOrDefault((other, key)).IsAfter(version));
-                if (_hasRoom && _weather != Weather.Stormy)
-                    Assert.Equal(_latest.GetValueOrDefault(key).Value, _net.Peek(place, key));
+                if (_hasAmpleCapacity && _faults != FaultLevel.Stormy)
+                    Assert.Equal(_latest.GetValueOrDefault(key).Value, _net.Peek(slot, key));
             }
         }
     }

@@ -14,7 +14,7 @@ public sealed class CacheTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void It_works_at_once_and_alone() => _world.Run(async () =>
+    public void A_single_node_serves_calls_without_delay() => _world.Run(async () =>
     {
         var node = await _world.Nodes.StartAsync();
         var start = _world.Nodes.Now;
@@ -31,7 +31,7 @@ public sealed class CacheTests : IDisposable
     });
 
     [Fact]
-    public void What_was_awaited_is_read_on_all_nodes() => _world.Run(async () =>
+    public void An_awaited_write_is_visible_on_all_nodes() => _world.Run(async () =>
     {
         var caches = await OpenAsync(3);
         for (var i = 0; i < 30; i++)
@@ -46,7 +46,7 @@ public sealed class CacheTests : IDisposable
     });
 
     [Fact]
-    public void Entries_end_in_time_everywhere_also_below_a_second() => _world.Run(async () =>
+    public void Entries_expire_on_time_on_all_nodes_with_subsecond_precision() => _world.Run(async () =>
     {
         var caches = await OpenAsync(3, new CacheOptions { Lifetime = TimeSpan.FromMilliseconds(400) });
         caches[0].Set("short", 1);
@@ -58,7 +58,7 @@ public sealed class CacheTests : IDisposable
     });
 
     [Fact]
-    public void Reads_on_any_node_keep_a_sliding_entry_and_no_longer_than_its_lifetime() => _world.Run(async () =>
+    public void Reads_on_any_node_renew_a_sliding_entry_up_to_its_absolute_expiration() => _world.Run(async () =>
     {
         var caches = await OpenAsync(3);
         caches[0].Set("read", 1, TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(10));
@@ -77,7 +77,7 @@ public sealed class CacheTests : IDisposable
     });
 
     [Fact]
-    public void A_small_node_asks_for_what_it_has_no_room_for() => _world.Run(async () =>
+    public void A_small_node_fetches_evicted_entries_from_its_peers() => _world.Run(async () =>
     {
         var large = (await OpenAsync(1))[0];
         await using var small = (await _world.JoinAsync(_nodes)).Collections.Cache<string, int>("c", new CacheOptions { MaxBytes = 4096 });
@@ -91,7 +91,7 @@ public sealed class CacheTests : IDisposable
     });
 
     [Fact]
-    public void One_of_all_callers_makes_a_value() => _world.Run(async () =>
+    public void Only_one_caller_in_the_cluster_runs_the_value_factory() => _world.Run(async () =>
     {
         var (caches, made) = (await OpenAsync(3), 0);
         var values = await Task.WhenAll(Enumerable.Range(0, 30).Select(i => caches[i % 3].GetOrAddAsync("k", async (_, _) =>
@@ -105,7 +105,7 @@ public sealed class CacheTests : IDisposable
 
     [Theory]
     [InlineData("dies", 3), InlineData("throws", 1), InlineData("is cancelled", 1), InlineData("hangs", 31)]
-    public void Another_node_makes_the_value_when_its_maker(string fate, double seconds) => _world.Run(async () =>
+    public void Another_node_computes_the_value_when_the_first_factory_fails(string fate, double seconds) => _world.Run(async () =>
     {
         var caches = await OpenAsync(3);
         using var cancel = new CancellationTokenSource();
@@ -119,7 +119,7 @@ public sealed class CacheTests : IDisposable
         Assert.Equal(0, made);
 
         if (fate == "dies")
-            _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+            _world.Nodes.Partition(_nodes[..1], _nodes[1..]);
         else if (fate == "throws")
             never.SetException(new InvalidDataException());
         else if (fate == "is cancelled")
@@ -133,7 +133,7 @@ public sealed class CacheTests : IDisposable
     });
 
     [Fact]
-    public void A_value_that_was_removed_while_it_was_made_is_not_kept() => _world.Run(async () =>
+    public void A_value_that_is_removed_while_its_factory_runs_is_not_stored() => _world.Run(async () =>
     {
         var caches = await OpenAsync(2);
         var old = new TaskCompletionSource<int>();
@@ -159,7 +159,7 @@ public sealed class CacheTests : IDisposable
         {
             var others = _nodes.Where((_, other) => other != i).ToArray();
             if (isKilled)
-                _world.Nodes.Cut([_nodes[i]], others);
+                _world.Nodes.Partition([_nodes[i]], others);
             await _nodes[i].DisposeAsync();
             await _world.Nodes.WithinAsync(caches[(i + 1) % 3].RemoveAsync($"{i}"), isKilled ? 1.5 : 0.5);
             _nodes[i] = await _world.JoinAsync(others);
@@ -174,12 +174,12 @@ public sealed class CacheTests : IDisposable
 
     [Theory]
     [InlineData(12), InlineData(90)]
-    public void Both_sides_of_a_cut_go_on_and_have_the_later_writes_afterwards(double seconds) => _world.Run(async () =>
+    public void Both_sides_of_a_partition_stay_available_and_the_last_write_wins(double seconds) => _world.Run(async () =>
     {
         var caches = await OpenAsync(3);
         foreach (var key in new[] { "kept", "removed", "both" })
             await caches[0].SetAsync(key, 1);
-        _world.Nodes.Cut(_nodes[..2], _nodes[2..]);
+        _world.Nodes.Partition(_nodes[..2], _nodes[2..]);
         await _world.Nodes.WithinAsync(caches[0].RemoveAsync("removed"), 1.5);
         await _world.Nodes.WithinAsync(caches[0].SetAsync("both", 2), 0.1); // only the first write waits for the unreachable node
         await _world.Nodes.WithinAsync(caches[2].SetAsync("both", 3), 1.5);
@@ -190,7 +190,7 @@ public sealed class CacheTests : IDisposable
     });
 
     [Fact]
-    public void More_writes_at_once_than_can_be_kept_for_sending_leave_nothing_old() => _world.Run(async () =>
+    public void An_overflow_of_the_write_log_leaves_no_stale_entry() => _world.Run(async () =>
     {
         var caches = await OpenAsync(2);
         await caches[0].SetAsync("kept", 1);
@@ -219,7 +219,7 @@ public sealed class CacheTests : IDisposable
         var caches = await OpenAsync(2);
         await caches[0].SetAsync("session", 1);
         await Task.WhenAll(caches[0].SetAsync(LongKey(0), 1).AsTask(), caches[0].SetAsync(LongKey(5000), 1).AsTask());
-        _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+        _world.Nodes.Partition(_nodes[..1], _nodes[1..]);
         await _world.DelayAsync(40);
         for (var i = 0; i < 2000; i++)
             caches[i % 2].Remove(LongKey(i));
@@ -376,10 +376,10 @@ public sealed class CacheTests : IDisposable
     });
 
     [Fact]
-    public void Calls_end_when_the_node_does() => _world.Run(async () =>
+    public void Pending_calls_fail_when_the_node_stops() => _world.Run(async () =>
     {
         var caches = await OpenAsync(2, new CacheOptions { ResponseTimeout = TimeSpan.FromHours(1) });
-        _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+        _world.Nodes.Partition(_nodes[..1], _nodes[1..]);
         Task[] calls = [caches[0].SetAsync("k", 1).AsTask(), caches[0].GetAsync("other").AsTask()];
         await _nodes[0].DisposeAsync();
         foreach (var call in calls)

@@ -18,7 +18,7 @@ internal sealed class CoreNet(CacheSettings settings)
     private long _order;
     private ulong _writers;
 
-    public static CacheSettings Usual { get; } = new() { MaxBytes = 1 << 20, ResponseTicks = 4, FactoryTicks = 120, InvalidationSpread = TimeSpan.FromSeconds(5) };
+    public static CacheSettings Defaults { get; } = new() { MaxBytes = 1 << 20, ResponseTicks = 4, FactoryTicks = 120, InvalidationSpread = TimeSpan.FromSeconds(5) };
 
     public TimeSpan Now { get; private set; }
 
@@ -43,9 +43,9 @@ internal sealed class CoreNet(CacheSettings settings)
     public Action<CacheCore>? Stepped { get; set; }
 
     /// <summary>The number of entries that all cores have invalidated.</summary>
-    public int Forgotten { get; private set; }
+    public int Invalidated { get; private set; }
 
-    public CacheCore this[int place] => Cores[place];
+    public CacheCore this[int slot] => Cores[slot];
 
     public static ValueCodec Values { get; } = ValueCodec.Create<long>(DatumFormat.Postcard, "test");
 
@@ -56,45 +56,45 @@ internal sealed class CoreNet(CacheSettings settings)
     public static long? ValueOf(CacheEntry? entry) => entry?.Value is { } bytes ? ValueForm<long>.Instance.Decode(bytes) : null;
 
     /// <summary>Starts a core in a slot, replacing any previous one.</summary>
-    public CacheCore Start(int place, TimeSpan skew = default)
+    public CacheCore Start(int slot, TimeSpan skew = default)
     {
-        var core = Cores[place] = new CacheCore(++_writers * 0x9E3779B97F4A7C15, settings, Epoch + skew.Ticks);
+        var core = Cores[slot] = new CacheCore(++_writers * 0x9E3779B97F4A7C15, settings, Epoch + skew.Ticks);
         _chunks[core] = new ChunkAssembler(core.Id, settings.MaxEntryBytes);
-        Beat();
+        ScheduleTick();
         return core;
 
-        void Beat() => Later(CacheSettings.TickInterval, () =>
+        void ScheduleTick() => Later(CacheSettings.TickInterval, () =>
         {
-            if (Cores.GetValueOrDefault(place) != core)
+            if (Cores.GetValueOrDefault(slot) != core)
                 return;
-            Forgotten += core.OnTick(Now);
-            Flush(place);
-            Beat();
+            Invalidated += core.OnTick(Now);
+            Flush(slot);
+            ScheduleTick();
         });
     }
 
     /// <summary>Starts cores, and runs until they have discovered each other.</summary>
     public CoreNet With(int count)
     {
-        for (var place = 0; place < count; place++)
-            Start(place);
+        for (var slot = 0; slot < count; slot++)
+            Start(slot);
         Run(3.1);
         return this;
     }
 
-    public void Write(int place, int key, long? value, Expiry? expiry = null)
+    public void Write(int slot, int key, long? value, Expiry? expiry = null)
     {
-        this[place].Write(Key(key), value is { } number ? Value(number) : null, expiry ?? Forever, Now);
-        Flush(place);
+        this[slot].Write(Key(key), value is { } number ? Value(number) : null, expiry ?? Forever, Now);
+        Flush(slot);
     }
 
     /// <summary>Reads a core's local value, without a lookup and without recording the read.</summary>
-    public long? Peek(int place, int key) => this[place].Table.Find(Key(key)) is { } entry && entry.IsLiveAt(Now) ? ValueOf(entry) : null;
+    public long? Peek(int slot, int key) => this[slot].Table.Find(Key(key)) is { } entry && entry.IsLiveAt(Now) ? ValueOf(entry) : null;
 
-    public Lookup Ask(int place, int key, bool makes = false)
+    public Lookup LookUp(int slot, int key, bool hasFactory = false)
     {
-        var lookup = this[place].StartLookup(Key(key), makes, Now);
-        Flush(place);
+        var lookup = this[slot].StartLookup(Key(key), hasFactory, Now);
+        Flush(slot);
         return lookup;
     }
 

@@ -92,14 +92,14 @@ public sealed class ChangedTypeTests : IDisposable
     public void The_smaller_of_two_sides_that_both_have_data_is_suspended() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(3);
-        World.Cut([hosts[0].Node, hosts[1].Node], [hosts[2].Node]);
+        World.Partition([hosts[0].Node, hosts[1].Node], [hosts[2].Node]);
         Map<string, First>[] old = [Open<First>(hosts[0], new()), Open<First>(hosts[1], new())];
         var next = Open<Reordered>(hosts[2], new());
         await old[0].SetAsync("ann", Ann);
         await next.SetAsync("ann", new("Ann", Tier.Basic, 1, 2));
         await HasAsync(old, "ann", Ann);
         World.Transports.Links.Heal();
-        await _stored.MeetAsync();
+        await _stored.DiscoverAllAsync();
         await IsRefusedAsync(next, "Reordered.Points is member 3", new("Bob", Tier.Basic, 1, 2));
         await HasAsync(old, "ann", Ann);
     });
@@ -112,7 +112,7 @@ public sealed class ChangedTypeTests : IDisposable
         await next.SetAsync("ann", new("Ann", Tier.Gold, 500, 7, "ann@example.org"));
         await HasAsync([old], "ann", Ann);
         await World.DelayAsync(5);
-        await _stored.CutAsync(hosts);
+        await _stored.CutPowerAsync(hosts);
 
         await HasAsync(await RestartAsync<First>(hosts[..1], new()), "ann", Ann);
         await IsRefusedAsync((await RestartAsync<DefaultedAppended>(hosts[..1], new()))[0], "Level takes the place of Email", new("Bob", Tier.Basic, 1, 2));
@@ -175,7 +175,7 @@ public sealed class ChangedTypeTests : IDisposable
             disk.OperationsLeft = steps;
             var isWritten = Record.Exception(() => folder.Record(history: null, layout: longer.Text)) is null;
             disk.OperationsLeft = int.MaxValue;
-            disk.Cut();
+            disk.LosePower();
             found.Add(LayoutOf(hosts[0], map.GroupId));
             Assert.True(!isWritten || LayoutOf(hosts[0], map.GroupId) == longer.Text);
             await HasAsync(await RestartAsync<First>(hosts, new()), "ann", Ann);

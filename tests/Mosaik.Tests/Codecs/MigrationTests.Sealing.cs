@@ -82,7 +82,7 @@ public sealed partial class MigrationTests
         var (hosts, _) = await FirstReleaseAsync();
         await HasAsync(await DeployAsync(hosts, Declared), 10);
         Assert.False(Mentions(hosts[0], "is sealed"));
-        await _stored.CutAsync(hosts);
+        await _stored.CutPowerAsync(hosts);
 
         await RollBackAsync(hosts[..2]);
         await World.DelayAsync(30);

@@ -168,7 +168,7 @@ public sealed partial class MigrationTests : IDisposable
         var others = maps.Where((_, i) => i != leader).ToArray();
         if (fault == "partition of the leader")
         {
-            World.Cut([hosts[leader].Node], hosts.Where((_, i) => i != leader).Select(static host => host.Node));
+            World.Partition([hosts[leader].Node], hosts.Where((_, i) => i != leader).Select(static host => host.Node));
             await HasAsync(others, Items);
             await others[0].ClearAsync();
             World.Transports.Links.Heal();
@@ -177,7 +177,7 @@ public sealed partial class MigrationTests : IDisposable
             return;
         }
 
-        await _stored.CutAsync(fault == "crash of the leader" ? [hosts[leader]] : hosts);
+        await _stored.CutPowerAsync(fault == "crash of the leader" ? [hosts[leader]] : hosts);
         var expected = Items;
         if (fault == "power loss and rollback")
         {
@@ -351,7 +351,7 @@ public sealed partial class MigrationTests : IDisposable
         await (isEmptied ? maps[0].ClearAsync() : maps[0].SetAsync("more", "x"));
         var (record, peer, random) = (RecordOf(hosts[0]).Id, hosts[0].Node.Local.Id, new SimulationRandom(1));
         await World.DelayAsync(1);
-        await _stored.CutAsync(hosts);
+        await _stored.CutPowerAsync(hosts);
         (hosts[1].Disk, hosts[2].Disk) = (_stored.NewDisk(), _stored.NewDisk());
         foreach (var id in (GroupId[])[maps[0].GroupId, old[0].GroupId, record])
         {

@@ -52,7 +52,7 @@ public sealed class SecondReleaseTests : IDisposable
                     await map.SetAsync("filler", filler);
                 await stored.World.DelayAsync(2);
                 Assert.Contains(host.FolderOf(map.GroupId).List(), static name => name.EndsWith(".state", StringComparison.Ordinal));
-                await stored.CutAsync(host);
+                await stored.CutPowerAsync(host);
                 await stored.StartAsync(host);
             }
         });

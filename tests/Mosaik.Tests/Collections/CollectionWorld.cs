@@ -8,7 +8,7 @@ namespace Mosaik.Tests.Collections;
 internal sealed class CollectionWorld(ulong seed = 1) : IDisposable
 {
     /// <summary>How long members may take to find each other, elect and catch up.</summary>
-    private const double Patience = 60;
+    private const double TimeoutSeconds = 60;
 
     private readonly GroupWorld _world = new(seed);
 
@@ -40,24 +40,24 @@ internal sealed class CollectionWorld(ulong seed = 1) : IDisposable
     public async Task OnlineAsync(params CollectionReader[] collections)
     {
         foreach (var collection in collections)
-            await _world.WithinAsync(collection.When.Online().WaitAsync(), Patience);
+            await _world.WithinAsync(collection.When.Online().WaitAsync(), TimeoutSeconds);
     }
 
     /// <summary>Waits until all collections have reached a revision.</summary>
     public async Task ReachAsync(Revision revision, params CollectionReader[] collections)
     {
         foreach (var collection in collections)
-            await _world.WithinAsync(collection.When.Reaches(revision).WaitAsync(), Patience);
+            await _world.WithinAsync(collection.When.Reaches(revision).WaitAsync(), TimeoutSeconds);
     }
 
     /// <summary>
-    /// Partitions the network so that each node is on the side given in <paramref name="parts"/>, and waits until the sides have settled.
+    /// Partitions the network so that each node is on the side given in <paramref name="sides"/>, and waits until the sides have settled.
     /// </summary>
-    public Task DivideAsync(IReadOnlyList<Network> nodes, params int[] parts)
+    public Task PartitionAsync(IReadOnlyList<Network> nodes, params int[] sides)
     {
         _world.Transports.Links.Heal();
-        foreach (var part in parts.Distinct())
-            _world.Cut(nodes.Where((_, i) => parts[i] == part), nodes.Where((_, i) => parts[i] != part));
+        foreach (var side in sides.Distinct())
+            _world.Partition(nodes.Where((_, i) => sides[i] == side), nodes.Where((_, i) => sides[i] != side));
         return DelayAsync(45);
     }
 

@@ -69,7 +69,7 @@ public sealed class CurrentReadTests : IDisposable
         await _world.ReachAsync(await maps[0].SetAsync("k", [1]), maps);
         var leader = LeaderOf(maps);
         var (isolated, other) = (maps[leader], maps[(leader + 1) % 3]);
-        _world.Nodes.Cut([_nodes[leader]], _nodes.Where((_, i) => i != leader));
+        _world.Nodes.Partition([_nodes[leader]], _nodes.Where((_, i) => i != leader));
         var early = isolated.GetAsync("k").AsTask();
 
         Assert.Equal([1], (await other.GetAsync("k")).Value!);

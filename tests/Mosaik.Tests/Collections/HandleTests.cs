@@ -16,7 +16,7 @@ public sealed class HandleTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void Opened_twice_it_is_the_same() => _world.Run(async () =>
+    public void Handles_with_the_same_name_share_one_replica() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(1);
         var reader = nodes[0].Collections.MapReader<string, ulong>("m");
@@ -38,7 +38,7 @@ public sealed class HandleTests : IDisposable
     });
 
     [Fact]
-    public void Left_and_opened_again_it_begins_anew() => _world.Run(async () =>
+    public void A_reopened_collection_gets_a_new_replica() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(2);
         await using var writer = nodes[0].Collections.Vec<string>("v");
@@ -54,7 +54,7 @@ public sealed class HandleTests : IDisposable
     });
 
     [Fact]
-    public void What_differs_is_another_collection() => _world.Run(async () =>
+    public void A_different_kind_type_name_or_option_gives_a_different_group() => _world.Run(async () =>
     {
         var node = (await _world.StartAsync(1))[0];
         CollectionReader[] collections =
@@ -96,7 +96,7 @@ public sealed class HandleTests : IDisposable
     }
 
     [Fact]
-    public void Settings_of_a_second_handle_that_are_not_used_are_told() => _world.Run(async () =>
+    public void Ignored_options_of_a_second_handle_are_logged() => _world.Run(async () =>
     {
         var log = new Networking.ListLogger();
         var node = await _world.JoinAsync(log);
@@ -136,7 +136,7 @@ public sealed class HandleTests : IDisposable
     });
 
     [Fact]
-    public void What_its_type_refuses_is_not_written() => _world.Run(async () =>
+    public void A_value_that_its_constructor_rejects_is_not_written() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(2);
         var maps = nodes.Select(static n => n.Collections.Map<string, Port>("m")).ToArray();
@@ -151,7 +151,7 @@ public sealed class HandleTests : IDisposable
     });
 
     [Fact]
-    public void Conditions_end_with_the_node() => _world.Run(async () =>
+    public void Pending_conditions_fail_when_the_node_stops() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(1);
         var map = nodes[0].Collections.Map<string, string>("m");
@@ -172,7 +172,7 @@ public sealed class HandleTests : IDisposable
     });
 
     [Fact]
-    public void Writes_under_way_when_a_collection_is_closed_say_what_may_become_of_them() => _world.Run(async () =>
+    public void Writes_in_flight_report_an_unknown_outcome_when_the_collection_closes() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(2);
         await using var leading = nodes[0].Collections.Map<int, int>("m");
@@ -288,7 +288,7 @@ public sealed class HandleTests : IDisposable
     });
 
     [Fact]
-    public void A_full_queue_loses_its_lowest_everywhere() => _world.Run(async () =>
+    public void A_full_queue_evicts_the_same_lowest_entries_on_all_members() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(3);
         var queues = nodes.Select(n => n.Collections.PriorityQueue<int, string, int>("q", capacity: 3)).ToArray();

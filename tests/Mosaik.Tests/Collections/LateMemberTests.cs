@@ -12,7 +12,7 @@ public sealed class LateMemberTests : IDisposable
 
     [Theory]
     [InlineData(1), InlineData(3)]
-    public void A_long_way_does_not_make_it_wait_for_every_piece(int sources) => _world.Run(async () =>
+    public void Requests_are_pipelined_on_a_high_latency_link(int sources) => _world.Run(async () =>
     {
         const int Items = 5000;
         var options = new CollectionOptions { Sync = new SnapshotSyncOptions { FetchBatchSize = 10 } };
@@ -23,8 +23,8 @@ public sealed class LateMemberTests : IDisposable
         await _world.ReachAsync(await writer.AddMany(Enumerable.Range(0, Items).Select(i => (ulong)i)), [.. readers.Select(r => r.Reader)]);
         var node = await _world.JoinAsync(nodes);
 
-        var way = TimeSpan.FromMilliseconds(50);
-        _world.Nodes.Transports.Links.Default = new LinkConditions { MinLatency = way, MaxLatency = way };
+        var latency = TimeSpan.FromMilliseconds(50);
+        _world.Nodes.Transports.Links.Default = new LinkConditions { MinLatency = latency, MaxLatency = latency };
         var start = _world.Nodes.Now;
         await using var late = Bag.Read("Map", node, options);
         await _world.OnlineAsync(late.Reader);
@@ -36,7 +36,7 @@ public sealed class LateMemberTests : IDisposable
 
     [Theory]
     [InlineData(1, 600, 5000), InlineData(3, 600, 5000), InlineData(1, 10, 300_000), InlineData(3, 10, 300_000)]
-    public void A_slow_way_brings_it_everything(int sources, int items, int length) => _world.Run(async () =>
+    public void The_transfer_completes_on_a_slow_link(int sources, int items, int length) => _world.Run(async () =>
     {
         const int Bandwidth = 100_000;
         var nodes = await _world.StartAsync(sources);
@@ -55,7 +55,7 @@ public sealed class LateMemberTests : IDisposable
     });
 
     [Fact]
-    public void It_may_ask_for_everything_at_once() => _world.Run(async () =>
+    public void The_fetch_batch_size_can_be_unlimited() => _world.Run(async () =>
     {
         var options = new CollectionOptions { Sync = new SnapshotSyncOptions { FetchBatchSize = int.MaxValue, ChunkSoftLimitBytes = 1000 } };
         var nodes = await _world.StartAsync(2);

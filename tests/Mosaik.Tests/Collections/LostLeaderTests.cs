@@ -27,7 +27,7 @@ public sealed class LostLeaderTests : IDisposable
 
     [Theory]
     [InlineData(0), InlineData(3)]
-    public void A_write_waits_no_longer_than_it_is_told(int seconds) => _world.Run(async () =>
+    public void A_write_waits_no_longer_than_its_timeout(int seconds) => _world.Run(async () =>
     {
         var node = await _world.JoinAsync();
         var options = new CollectionOptions { Safety = Safety.Majority(3), WriteTimeout = TimeSpan.FromSeconds(seconds) };
@@ -41,7 +41,7 @@ public sealed class LostLeaderTests : IDisposable
     });
 
     [Fact]
-    public void A_write_that_waits_ends_with_its_caller_or_its_collection() => _world.Run(async () =>
+    public void A_waiting_write_fails_when_it_is_cancelled_or_its_collection_closes() => _world.Run(async () =>
     {
         var node = await _world.JoinAsync();
         var (list, closed) = (node.Collections.Vec<int>("list"), node.Collections.Vec<int>("closed"));
@@ -58,7 +58,7 @@ public sealed class LostLeaderTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void Writes_to_a_dead_leader_are_carried_out_once_and_in_their_order(bool isMajority) => _world.Run(async () =>
+    public void Writes_to_a_failed_leader_are_applied_once_and_in_order(bool isMajority) => _world.Run(async () =>
     {
         var maps = await OpenAsync(static (node, options) => node.Collections.Map<int, int>("map", options), isMajority);
         List<Task<Revision>>[] writes = [[], []];
@@ -66,7 +66,7 @@ public sealed class LostLeaderTests : IDisposable
         for (var i = 0; i < 200; i++)
         {
             if (i == 20)
-                _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+                _world.Nodes.Partition(_nodes[..1], _nodes[1..]);
             writes[0].Add(maps[1].CompareExchangeAsync(1, i == 0 ? default(Optional<int>) : i, i + 1).AsTask());
             writes[1].Add(maps[2].SetAsync(2, i + 1).AsTask());
             await _world.DelayAsync(i is > 15 and < 20 ? 0.2 : 0.02);
@@ -85,14 +85,14 @@ public sealed class LostLeaderTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void What_the_dead_leader_has_passed_on_is_done_and_not_repeated(bool isMajority) => _world.Run(async () =>
+    public void A_write_that_the_failed_leader_replicated_completes_without_a_retry(bool isMajority) => _world.Run(async () =>
     {
         var lists = await OpenAsync(isMajority);
         Block(1, 0);
         Block(2, 0);
         var write = lists[0].PushBackAsync(7).AsTask();
         await _world.DelayAsync(0.1);
-        _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+        _world.Nodes.Partition(_nodes[..1], _nodes[1..]);
         await _world.DelayAsync(3);
         Assert.False(write.IsCompleted);
         _world.Nodes.Transports.Links.Heal();
@@ -111,7 +111,7 @@ public sealed class LostLeaderTests : IDisposable
         Task<bool>[] adds = [Add(1, 10), Add(1, 20), Add(2, 30)];
         var update = maps[0].UpdateAsync(3, static count => count + 1).AsTask();
         await _world.DelayAsync(0.1);
-        _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+        _world.Nodes.Partition(_nodes[..1], _nodes[1..]);
         await _world.DelayAsync(8);
         await maps[1].SetAsync(4, 40);
         _world.Nodes.Transports.Links.Heal();
@@ -136,13 +136,13 @@ public sealed class LostLeaderTests : IDisposable
 
     // A retry could apply the write again, after another member's later write.
     [Fact]
-    public void What_may_have_been_carried_out_is_not_repeated() => _world.Run(async () =>
+    public void A_write_with_an_unknown_outcome_is_not_retried() => _world.Run(async () =>
     {
         var lists = await OpenAsync(isMajority: true);
         Block(0, 1);
         var write = lists[1].PushBackAsync(7).AsTask();
         await _world.Nodes.UntilAsync(() => lists[2].Count == 1, 1, "the write is committed");
-        _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+        _world.Nodes.Partition(_nodes[..1], _nodes[1..]);
         Assert.Equal(OfflineOutcome.Unknown, (await Assert.ThrowsAnyAsync<CollectionOfflineException>(() => write)).Outcome);
         await lists[1].PushBackAsync(8);
         Assert.Equal([7, 8], lists[1]);
@@ -150,7 +150,7 @@ public sealed class LostLeaderTests : IDisposable
 
     // As far as this node can tell, that leader may append it at any time.
     [Fact]
-    public void A_write_that_is_lost_under_a_leader_that_stays_is_not_repeated_and_holds_nobody_up() => _world.Run(async () =>
+    public void A_write_lost_without_a_leader_change_is_not_retried_and_blocks_no_other() => _world.Run(async () =>
     {
         var lists = await OpenAsync(isMajority: true);
         Block(1, 0);
@@ -170,11 +170,11 @@ public sealed class LostLeaderTests : IDisposable
 
     // With Rust-compatible members, a follower fetches a snapshot from each new leader, which does not show which writes it includes.
     [Fact]
-    public void Among_plain_members_the_next_leader_repeats_and_the_others_do_not_guess() => _world.Run(async () =>
+    public void With_Rust_members_only_the_new_leader_retries_its_write() => _world.Run(async () =>
     {
         var sets = await OpenAsync(static (node, options) => node.Collections.Set<int>("set", options with { IsPlain = true }), isMajority: false);
         await _world.ReachAsync(await sets[0].AddAsync(0), sets);
-        _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+        _world.Nodes.Partition(_nodes[..1], _nodes[1..]);
         Task[] writes = [sets[1].AddAsync(1).AsTask(), sets[2].AddAsync(2).AsTask()];
         var error = await Assert.ThrowsAnyAsync<CollectionOfflineException>(() => Task.WhenAll(writes));
         var leader = _nodes[1].Groups.Find(sets[1].GroupId)!.Status.Current.IsLeader ? 1 : 2; // it has joined
@@ -184,14 +184,14 @@ public sealed class LostLeaderTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void What_only_a_leader_has_that_is_cut_off_is_appended_once(bool isMajority) => _world.Run(async () =>
+    public void A_write_that_reached_only_an_isolated_leader_is_appended_once(bool isMajority) => _world.Run(async () =>
     {
         var lists = await OpenAsync(isMajority);
         Block(0, 1);
         Block(0, 2);
         var write = lists[1].PushBackAsync(7).AsTask();
         await _world.DelayAsync(0.1);
-        _world.Nodes.Cut(_nodes[..1], _nodes[1..]);
+        _world.Nodes.Partition(_nodes[..1], _nodes[1..]);
         await _world.DelayAsync(10);
         Assert.Equal((true, isMajority), (write.IsCompleted, write.IsCompletedSuccessfully));
         await lists[1].PushBackAsync(8);

@@ -23,7 +23,7 @@ public sealed class MapTests : IDisposable
     });
 
     [Fact]
-    public void Who_comes_late_gets_everything() => _world.Run(async () =>
+    public void A_joining_member_receives_all_entries() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(2);
         await using var first = nodes[0].Collections.Map<ulong, ulong>("m");

@@ -33,7 +33,7 @@ public sealed class MemberTests : IDisposable
     });
 
     [Fact]
-    public void A_visitor_writes_and_never_begins_a_collection_of_its_own() => _world.Run(async () =>
+    public void A_non_voting_writer_writes_but_never_bootstraps() => _world.Run(async () =>
     {
         var options = new CollectionOptions { Preference = LeadershipPreference.Observer };
         var node = (await _world.StartAsync(1))[0];
@@ -50,7 +50,7 @@ public sealed class MemberTests : IDisposable
     });
 
     [Fact]
-    public void Every_handle_has_its_own_wishes() => _world.Run(async () =>
+    public void Each_handle_has_its_own_options() => _world.Run(async () =>
     {
         var visiting = new CollectionOptions { Preference = LeadershipPreference.Observer, MaxCommandBytes = 100 };
         var node = (await _world.StartAsync(1))[0];
@@ -67,7 +67,7 @@ public sealed class MemberTests : IDisposable
 
     [Theory]
     [InlineData(0), InlineData(20)]
-    public void Who_opens_a_reader_first_votes_all_the_same(double seconds) => _world.Run(async () =>
+    public void A_node_that_opens_a_reader_before_its_writer_still_votes(double seconds) => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(3);
         var readers = nodes.Select(n => Numbers.Reader(n.Collections)).ToArray();
@@ -79,7 +79,7 @@ public sealed class MemberTests : IDisposable
     });
 
     [Fact]
-    public void A_reader_that_becomes_a_voter_notices_nothing_and_counts() => _world.Run(async () =>
+    public void A_reader_is_promoted_to_voter_without_interruption() => _world.Run(async () =>
     {
         var options = new CollectionOptions { Safety = Safety.Majority(3), Preference = LeadershipPreference.Observer };
         var nodes = await _world.StartAsync(4);
@@ -108,14 +108,14 @@ public sealed class MemberTests : IDisposable
 
     [Theory]
     [InlineData(1), InlineData(100_000)]
-    public void Who_was_away_completes_the_majority(int retained) => _world.Run(async () =>
+    public void A_lagging_member_catches_up_and_completes_the_quorum(int retained) => _world.Run(async () =>
     {
         var options = new CollectionOptions { Safety = Safety.Majority(3), Sync = new() { RetainedWrites = retained } };
         var nodes = await _world.StartAsync(3);
         var maps = nodes.Select(n => n.Collections.Map<ulong, ulong>("m", options)).ToArray();
         await _world.OnlineAsync(maps);
         await _world.ReachAsync(await maps[0].SetAsync(0, 0), maps);
-        _world.Nodes.Cut([nodes[2]], [nodes[0], nodes[1]]);
+        _world.Nodes.Partition([nodes[2]], [nodes[0], nodes[1]]);
         await _world.DelayAsync(10);
         await _world.OnlineAsync(maps[0], maps[1]);
         for (var i = 0UL; i < 10; i++)
@@ -149,7 +149,7 @@ public sealed class MemberTests : IDisposable
     });
 
     [Fact]
-    public void Who_was_away_for_a_short_time_gets_what_it_missed() => _world.Run(async () =>
+    public void A_briefly_disconnected_member_catches_up_without_a_snapshot() => _world.Run(async () =>
     {
         using var log = new ListLogger();
         var nodes = await _world.StartAsync(2);
@@ -159,7 +159,7 @@ public sealed class MemberTests : IDisposable
         await _world.OnlineAsync(writer, reader);
         var revision = await writer.PushBackManyAsync(Enumerable.Range(0, 20_000));
         await _world.ReachAsync(revision, reader);
-        _world.Nodes.Cut([away], nodes);
+        _world.Nodes.Partition([away], nodes);
         for (var i = 0; i < 100; i++)
         {
             revision = await writer.PushBackAsync(i);
@@ -190,7 +190,7 @@ public sealed class MemberTests : IDisposable
     });
 
     [Fact]
-    public void A_writer_that_began_anew_by_itself_gets_what_a_visitor_kept() => _world.Run(async () =>
+    public void A_writer_that_bootstrapped_again_recovers_the_data_of_a_non_voting_writer() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(2);
         await using var writer = nodes[0].Collections.Map<string, int>("m");
@@ -210,7 +210,7 @@ public sealed class MemberTests : IDisposable
 
     [Theory]
     [InlineData(false, true), InlineData(true, false), InlineData(true, true)]
-    public void A_late_member_gets_the_state_from_members_of_the_other_kind(bool isPlain, bool hasAnother) => _world.Run(async () =>
+    public void Snapshots_are_transferred_between_Rust_and_dotnet_members(bool isPlain, bool hasAnother) => _world.Run(async () =>
     {
         const int Entries = 5000;
         var nodes = await _world.StartAsync(hasAnother ? 3 : 2);
@@ -228,7 +228,7 @@ public sealed class MemberTests : IDisposable
     });
 
     [Fact]
-    public void Opened_while_it_is_left_it_is_whole() => _world.Run(async () =>
+    public void A_collection_that_is_reopened_while_it_closes_works() => _world.Run(async () =>
     {
         var node = (await _world.StartAsync(1))[0];
         var first = node.Collections.Register<string>("r");

@@ -66,17 +66,17 @@ public sealed class MergeRetentionTests
             var maps = nodes.Select(n => n.Collections.Map<int, int>("m", ShortLog)).ToArray();
             await world.OnlineAsync(maps);
             await world.ReachAsync(await maps[0].SetAsync(0, 0), maps);
-            await world.DivideAsync(nodes, 0, 0, 0, 0, 0);
-            await world.DivideAsync(nodes, 0, 0, 1, 1, 1);
+            await world.PartitionAsync(nodes, 0, 0, 0, 0, 0);
+            await world.PartitionAsync(nodes, 0, 0, 1, 1, 1);
             await world.ReachAsync(await maps[0].SetAsync(1, 1), maps[1]);
             await maps[2].SetAsync(2, 2);
-            await world.DivideAsync(nodes, 0, 1, 1, 1, 1);
+            await world.PartitionAsync(nodes, 0, 1, 1, 1, 1);
             Assert.True(await maps[2].TryRemoveAsync(1));
             for (var i = 0; i < furtherWrites; i++)
                 await maps[2].SetAsync(2, 2);
             await maps[0].SetAsync(3, 3);
             var divergence = maps[0].DivergencesAsync().FirstAsync().AsTask();
-            await world.DivideAsync(nodes, 0, 0, 0, 0, 0);
+            await world.PartitionAsync(nodes, 0, 0, 0, 0, 0);
 
             Assert.All(maps, map => Assert.Equal("0=0 2=2 3=3", Text(map)));
             Assert.Equal(furtherWrites == 0, (await divergence).IsComplete);
@@ -99,13 +99,13 @@ public sealed class MergeRetentionTests
             await world.OnlineAsync(members);
             for (var i = 0; i < 100; i++)
                 await fill(members[0], i);
-            await world.DivideAsync(nodes, 0, 0, 0);
-            await world.DivideAsync(nodes, 0, 1, 1);
+            await world.PartitionAsync(nodes, 0, 0, 0);
+            await world.PartitionAsync(nodes, 0, 1, 1);
             await diverge(members[0], members[1]);
             for (var round = 0; round < 2; round++)
             {
                 var successor = await world.Nodes.StartAsync(log: log);
-                world.Nodes.Cut([successor], nodes[1..]);
+                world.Nodes.Partition([successor], nodes[1..]);
                 await world.Nodes.DiscoverAsync(nodes[0], successor);
                 await world.ReachAsync(members[0].Revision, members[0] = open(successor));
                 await nodes[0].DisposeAsync();

@@ -8,12 +8,12 @@ public sealed class MergeTests
 {
     [Theory]
     [InlineData(0), InlineData(1), InlineData(2)]
-    public void A_map_has_the_changes_of_both_parts_and_the_smaller_one_is_told_what_gave_way(int cut) => Split(
-        n => n.Collections.Map<string, int>("m"), cut,
+    public void A_map_merges_both_sides_and_reports_conflicts_to_the_smaller_side(int isolated) => Split(
+        n => n.Collections.Map<string, int>("m"), isolated,
         before: map => map.SetManyAsync(Enumerable.Range(0, 9).Select(i => KeyValuePair.Create($"{i}", i))).AsTask(),
         async (small, large, heal) =>
         {
-            var (told, untold) = (FirstAsync(small.DivergencesAsync()), FirstAsync(large.DivergencesAsync()));
+            var (reported, neverReported) = (FirstAsync(small.DivergencesAsync()), FirstAsync(large.DivergencesAsync()));
             await small.SetManyAsync([new("small", 1), new("0", 10), new("4", 14), new("5", 15), new("7", 77), new("8", 8)]);
             await small.RemoveManyAsync(["1", "6"]);
             await large.SetManyAsync([new("large", 2), new("2", 22), new("4", 24), new("6", 26), new("7", 77), new("8", 28)]);
@@ -22,56 +22,56 @@ public sealed class MergeTests
 
             Assert.All([small, large], map => Assert.Equal(
                 "0=10 2=22 4=24 5=15 6=26 7=77 8=28 large=2 small=1", string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order())));
-            var divergence = await told;
+            var divergence = await reported;
             Assert.Equal((5, true), (divergence.Merged, divergence.IsComplete));
             Assert.Equal([new("4", 14, 24), new EntryChange<string, int>("6", default, 26)], divergence.Contested.OrderBy(c => c.Key));
-            Assert.False(untold.IsCompleted);
+            Assert.False(neverReported.IsCompleted);
         });
 
     [Fact]
-    public void A_set_has_what_either_part_has_added_and_not_what_either_has_removed() => Split(
+    public void A_set_merges_the_additions_and_removals_of_both_sides() => Split(
         n => n.Collections.Set<int>("s"), 0, before: set => set.AddManyAsync([1, 2, 3]).AsTask(),
         async (small, large, heal) =>
         {
-            var told = FirstAsync(small.DivergencesAsync());
+            var reported = FirstAsync(small.DivergencesAsync());
             await small.AddManyAsync([4, 6]);
             await small.RemoveAsync(1);
             await large.AddManyAsync([5, 6]);
             await large.RemoveAsync(2);
             await heal();
             Assert.All([small, large], set => Assert.Equal([3, 4, 5, 6], set.Order()));
-            Assert.Equal(3, (await told).Merged);
+            Assert.Equal(3, (await reported).Merged);
         });
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void A_register_has_the_value_of_the_smaller_part_unless_the_larger_one_has_written(bool isContested) => Split(
+    public void A_register_keeps_the_smaller_sides_value_unless_the_larger_side_changed_it(bool isContested) => Split(
         n => n.Collections.Register<string>("r"), 1, before: register => register.WriteAsync("before").AsTask(),
         async (small, large, heal) =>
         {
-            var told = FirstAsync(small.DivergencesAsync());
+            var reported = FirstAsync(small.DivergencesAsync());
             await small.WriteAsync("small");
             await large.WriteAsync(isContested ? "large" : "before");
             await heal();
             Assert.All([small, large], register => Assert.Equal(isContested ? "large" : "small", register.Value.Value));
-            var divergence = await told;
+            var divergence = await reported;
             Assert.Equal(isContested ? (true, "small", "large") : (false, null, null), (divergence.IsContested, divergence.Old.Value, divergence.New.Value));
         });
 
     [Fact]
-    public void A_value_that_is_written_once_in_each_part_is_that_of_the_larger_one() => Split(
+    public void A_once_written_on_both_sides_keeps_the_larger_sides_value() => Split(
         n => n.Collections.Once<string>("o"), 2, before: _ => Task.CompletedTask,
         async (small, large, heal) =>
         {
-            var told = FirstAsync(small.DivergencesAsync());
+            var reported = FirstAsync(small.DivergencesAsync());
             Assert.True(await small.TryWriteAsync("small") && await large.TryWriteAsync("large"));
             await heal();
             Assert.All([small, large], once => Assert.Equal("large", once.Value.Value));
-            Assert.Equal("small", (await told).Old.Value);
+            Assert.Equal("small", (await reported).Old.Value);
         });
 
     [Fact]
-    public void What_is_seen_in_advance_cannot_be_added_once_more() => Split(
+    public void A_key_with_a_pending_merge_cannot_be_added_again() => Split(
         n => n.Collections.Map<string, int>("m"), 0, before: _ => Task.CompletedTask,
         async (small, large, heal) =>
         {
@@ -116,12 +116,12 @@ public sealed class MergeTests
         });
 
     [Fact]
-    public void A_queue_has_the_entries_of_both_parts_as_far_as_there_is_room() => Split(
+    public void A_queue_merges_both_sides_up_to_its_capacity() => Split(
         n => n.Collections.PriorityQueue<int, string, string>("q", capacity: 5), 0,
         before: queue => queue.SetManyAsync([new(10, "gone", ""), new(20, "moved", ""), new(30, "changed", ""), new(40, "both", "")]).AsTask(),
         async (small, large, heal) =>
         {
-            var told = FirstAsync(small.DivergencesAsync());
+            var reported = FirstAsync(small.DivergencesAsync());
             await small.RemoveAsync("gone");
             await small.UpdatePriorityAsync("moved", 25);
             await small.UpdateValueAsync("changed", "small");
@@ -132,29 +132,29 @@ public sealed class MergeTests
             await heal();
             Assert.All([small, large], queue => Assert.Equal(
                 "5:other: 25:moved: 30:changed:small 40:both:large 50:high:", string.Join(' ', queue.Select(e => $"{e.Priority}:{e.Key}:{e.Value}"))));
-            Assert.Equal("both", Assert.Single((await told).Contested).Key);
+            Assert.Equal("both", Assert.Single((await reported).Contested).Key);
         });
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void What_was_appended_to_a_sequence_is_appended_again_also_where_it_equals_what_the_others_have(bool isRearranged) => Split(
+    public void Rolled_back_appends_are_repeated_even_if_the_other_side_has_equal_elements(bool isRearranged) => Split(
         n => n.Collections.Vec<string>("v"), 1, before: vec => vec.PushBackManyAsync(["a", "b"]).AsTask(),
         async (small, large, heal) =>
         {
-            var told = FirstAsync(small.DivergencesAsync());
+            var reported = FirstAsync(small.DivergencesAsync());
             if (isRearranged)
                 await small.PopFrontAsync();
             await small.PushBackManyAsync(["x", "ok", "ok", "y"]);
             await large.PushBackManyAsync(["ok", "z"]);
             await heal();
             Assert.All([small, large], vec => Assert.Equal("a b ok z x ok ok y", string.Join(' ', vec)));
-            Assert.Equal(isRearranged ? "b x ok ok y" : null, (await told).Contested is { } lost ? string.Join(' ', lost) : null);
+            Assert.Equal(isRearranged ? "b x ok ok y" : null, (await reported).Contested is { } lost ? string.Join(' ', lost) : null);
         });
 
     [Theory]
     [InlineData(0), InlineData(1), InlineData(2)]
-    public void A_split_with_more_writes_than_the_log_retains_is_merged(int cut) => Split(
-        n => n.Collections.Map<int, int>("m", new CollectionOptions { Sync = new() { RetainedWrites = 40 } }), cut,
+    public void A_split_with_more_writes_than_the_log_retains_is_merged(int isolated) => Split(
+        n => n.Collections.Map<int, int>("m", new CollectionOptions { Sync = new() { RetainedWrites = 40 } }), isolated,
         before: async map =>
         {
             for (var i = 0; i < 100; i++)
@@ -162,7 +162,7 @@ public sealed class MergeTests
         },
         async (small, large, heal) =>
         {
-            var told = FirstAsync(small.DivergencesAsync());
+            var reported = FirstAsync(small.DivergencesAsync());
             await small.RemoveAsync(0);
             await large.RemoveAsync(1);
             for (var i = 0; i < 200; i++)
@@ -173,12 +173,12 @@ public sealed class MergeTests
             }
 
             await heal();
-            Assert.Equal((21, true, 0), await told is var d ? (d.Merged, d.IsComplete, d.Contested.Count) : default);
+            Assert.Equal((21, true, 0), await reported is var d ? (d.Merged, d.IsComplete, d.Contested.Count) : default);
             Assert.All([small, large], map => Assert.Equal((98, Enumerable.Range(180, 20).Sum() + 20), (map.Count, map.Values.Sum())));
         });
 
     [Fact]
-    public void Readers_of_a_part_that_gives_way_never_miss_one_of_its_many_writes()
+    public void Readers_on_the_losing_side_never_miss_a_write_during_a_large_merge()
     {
         const int Count = 20_000;
         Split(n => n.Collections.Set<int>("s"), 0, before: set => set.AddAsync(-1).AsTask(), async (small, large, heal) =>
@@ -199,7 +199,7 @@ public sealed class MergeTests
     }
 
     [Fact]
-    public void A_job_that_is_seen_in_advance_can_be_taken_and_stays_taken() => Split(
+    public void A_key_removed_while_its_merge_is_pending_stays_removed() => Split(
         n => n.Collections.Map<string, int>("m"), 0, before: _ => Task.CompletedTask,
         async (small, large, heal) =>
         {
@@ -215,7 +215,7 @@ public sealed class MergeTests
         });
 
     [Fact]
-    public void A_newcomer_merges_into_the_state_of_a_plain_member()
+    public void A_separately_bootstrapped_node_merges_into_the_state_of_a_Rust_member()
     {
         using var world = new CollectionWorld();
         world.Run(async () =>
@@ -234,7 +234,7 @@ public sealed class MergeTests
     }
 
     [Fact]
-    public void A_member_that_comes_back_late_does_not_undo_what_was_written_since_its_part_was_merged()
+    public void A_member_that_reconnects_late_does_not_undo_writes_made_after_its_side_merged()
     {
         using var world = new CollectionWorld();
         world.Run(async () =>
@@ -244,12 +244,12 @@ public sealed class MergeTests
             await world.OnlineAsync(jobs);
             await world.ReachAsync(await jobs[0].SetAsync("switch", 0), jobs);
             await world.DelayAsync(10);
-            world.Nodes.Cut(nodes[..2], nodes[2..]);
+            world.Nodes.Partition(nodes[..2], nodes[2..]);
             await world.DelayAsync(20);
             await world.ReachAsync(await jobs[0].SetManyAsync([new("job", 1), new("switch", 1), new("again", 1)]), jobs[1]);
             await jobs[2].SetAsync("other", 1);
             world.Nodes.Transports.Links.Heal();
-            world.Nodes.Cut([nodes[0]], nodes[1..]);
+            world.Nodes.Partition([nodes[0]], nodes[1..]);
             await world.DelayAsync(40);
 
             Assert.True(await jobs[2].TryRemoveAsync("job") && await jobs[2].TryCompareExchangeAsync("switch", 1, 0));
@@ -262,7 +262,7 @@ public sealed class MergeTests
 
     [Theory]
     [InlineData(0), InlineData(1)]
-    public void Of_two_values_that_have_reached_different_parts_the_later_one_stays(int heir)
+    public void The_later_of_two_values_merged_into_different_sides_wins(int heir)
     {
         using var world = new CollectionWorld();
         world.Run(async () =>
@@ -272,26 +272,26 @@ public sealed class MergeTests
             var maps = nodes.Select(n => n.Collections.Map<string, int>("m")).ToArray();
             await world.OnlineAsync(maps);
             await world.ReachAsync(await maps[0].SetAsync("back", 0), maps);
-            await world.DivideAsync(nodes, 0, 0, 0, 0, 0, 0, 0);
-            await world.DivideAsync(nodes, 0, 0, 1, 1, 2, 2, 2);
+            await world.PartitionAsync(nodes, 0, 0, 0, 0, 0, 0, 0);
+            await world.PartitionAsync(nodes, 0, 0, 1, 1, 2, 2, 2);
             await world.ReachAsync(await maps[0].SetManyAsync([new("changed", 1), new("removed", 1), new("back", 1)]), maps[..2]);
             await maps[2].SetAsync("two", 2);
             await maps[4].SetAsync("three", 3);
-            await world.DivideAsync(nodes, 0, 3, 1, 1, 2, 2, 2);
+            await world.PartitionAsync(nodes, 0, 3, 1, 1, 2, 2, 2);
             await maps[heir].SetManyAsync([new("changed", 2), new("back", 0)]);
             await maps[heir].RemoveAsync("removed");
-            await world.DivideAsync(nodes, 1, 2, 1, 1, 2, 2, 2);
+            await world.PartitionAsync(nodes, 1, 2, 1, 1, 2, 2, 2);
             Assert.Equal([2, 1], [maps[heir == 0 ? 2 : 4]["changed"], maps[heir == 0 ? 4 : 2]["changed"]]);
-            var told = FirstAsync(maps[2].DivergencesAsync());
-            await world.DivideAsync(nodes, 0, 0, 0, 0, 0, 0, 0);
+            var reported = FirstAsync(maps[2].DivergencesAsync());
+            await world.PartitionAsync(nodes, 0, 0, 0, 0, 0, 0, 0);
 
             Assert.All(maps, map => Assert.Equal("back=0 changed=2 three=3 two=2", string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order())));
-            Assert.Empty((await told).Contested);
+            Assert.Empty((await reported).Contested);
         });
     }
 
     [Fact]
-    public void The_leader_of_a_part_that_gives_way_to_plain_members_alone_says_so_and_merges()
+    public void A_leader_that_loses_to_a_side_of_Rust_members_logs_the_rollback_and_merges()
     {
         using var world = new CollectionWorld();
         world.Run(async () =>
@@ -306,7 +306,7 @@ public sealed class MergeTests
             await world.OnlineAsync(follower, plain);
             await world.ReachAsync(await leader.AddAsync(3), plain);
             await world.DelayAsync(1);
-            world.Nodes.Cut(nodes[..2], nodes[2..]);
+            world.Nodes.Partition(nodes[..2], nodes[2..]);
             await follower.AddAsync(4);
             await world.DelayAsync(20);
             await leader.RemoveAsync(1);
@@ -322,7 +322,7 @@ public sealed class MergeTests
     }
 
     [Fact]
-    public void A_newcomer_that_was_alone_at_first_says_so_and_takes_nothing_away()
+    public void A_separately_bootstrapped_node_logs_its_merge_and_removes_nothing()
     {
         using var world = new CollectionWorld();
         world.Run(async () =>
@@ -333,7 +333,7 @@ public sealed class MergeTests
             await world.OnlineAsync(many, view);
             await many.SetManyAsync(Enumerable.Range(0, 5000).Select(i => KeyValuePair.Create(i, i)));
             await world.DelayAsync(10);
-            var untold = FirstAsync(many.DivergencesAsync());
+            var neverReported = FirstAsync(many.DivergencesAsync());
 
             using var log = new ListLogger();
             var newcomer = await world.JoinAsync(log);
@@ -345,7 +345,7 @@ public sealed class MergeTests
             await world.DelayAsync(5);
 
             Assert.All([many, view, few], map => Assert.Equal(5006, map.Count));
-            Assert.False(untold.IsCompleted);
+            Assert.False(neverReported.IsCompleted);
             Assert.Equal([5008, 4038, 5007], log.Lines.Select(l => l.Id).Where(id => id is 4038 or (>= 5007 and <= 5010)));
         });
     }
@@ -353,7 +353,7 @@ public sealed class MergeTests
     /// <summary>
     /// Isolates one of three members. The scenario receives that member, one of the others, and a function that heals the partition.
     /// </summary>
-    private static void Split<T>(Func<Network, T> open, int cut, Func<T, Task> before, Func<T, T, Func<Task>, Task> scenario)
+    private static void Split<T>(Func<Network, T> open, int isolated, Func<T, Task> before, Func<T, T, Func<Task>, Task> scenario)
         where T : CollectionReader
     {
         using var world = new CollectionWorld();
@@ -364,10 +364,10 @@ public sealed class MergeTests
             await world.OnlineAsync(members);
             await before(members[0]);
             await world.DelayAsync(10);
-            world.Nodes.Cut([nodes[cut]], nodes.Where((_, i) => i != cut));
+            world.Nodes.Partition([nodes[isolated]], nodes.Where((_, i) => i != isolated));
             await world.DelayAsync(20);
             await world.OnlineAsync(members);
-            await scenario(members[cut], members[(cut + 1) % 3], async () =>
+            await scenario(members[isolated], members[(isolated + 1) % 3], async () =>
             {
                 world.Nodes.Transports.Links.Heal();
                 await world.DelayAsync(60);

@@ -97,7 +97,7 @@ public sealed class MistakeTests : IDisposable
     });
 
     [Fact]
-    public void Count_before_anything_is_there() => _world.Run(async () =>
+    public void Reading_before_the_collection_is_online_warns() => _world.Run(async () =>
     {
         var other = await _world.JoinAsync();
         await using var map = other.Collections.Map<string, int>("m");
@@ -125,7 +125,7 @@ public sealed class MistakeTests : IDisposable
     });
 
     [Fact]
-    public void What_was_online_is_neither_read_too_early_nor_opened_with_other_types() => _world.Run(async () =>
+    public void A_collection_that_was_online_logs_no_startup_warnings_when_it_goes_offline() => _world.Run(async () =>
     {
         var (node, other) = (await _world.JoinAsync(_log), await _world.JoinAsync());
         await _world.Nodes.DiscoverAsync(node, other);

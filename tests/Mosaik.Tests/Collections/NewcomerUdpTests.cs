@@ -6,10 +6,10 @@ namespace Mosaik.Tests.Collections;
 /// <summary>A node that has bootstrapped alone joins a large collection, over QUIC and in real time.</summary>
 public sealed class NewcomerUdpTests
 {
-    private const int Portion = 50_000;
+    private const int BatchSize = 50_000;
 
     [Fact]
-    public async Task All_have_everything_and_no_reader_ever_sees_less()
+    public async Task All_members_converge_and_no_reader_sees_the_count_drop()
     {
         Assert.SkipUnless(
             int.TryParse(Environment.GetEnvironmentVariable("MOSAIK_NEWCOMER_ENTRIES"), out var count),
@@ -19,7 +19,7 @@ public sealed class NewcomerUdpTests
         await LoopbackNodes.DiscoverAllAsync(old);
         var maps = old.Select(n => n.Collections.Map<int, int>("prices")).ToList();
         await maps[0].When.Online();
-        foreach (var keys in Enumerable.Range(0, count).Chunk(Portion))
+        foreach (var keys in Enumerable.Range(0, count).Chunk(BatchSize))
             await maps[1].When.Reaches(await maps[0].SetManyAsync(keys.Select(k => KeyValuePair.Create(k, k))));
 
         // Members count toward the size of their side after 10 s of knowing each other. The new node's bootstrap adds 5 s to this delay.

@@ -41,7 +41,7 @@ public sealed class OutcomeTests : IDisposable
     });
 
     [Fact]
-    public void Every_kind_says_whether_a_write_did_what_it_was_for() => _world.Run(async () =>
+    public void Every_kind_reports_the_outcome_of_conditional_writes() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(1);
         await using var map = nodes[0].Collections.Map<string, int>("m");

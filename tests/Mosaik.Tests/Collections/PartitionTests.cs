@@ -22,7 +22,7 @@ public sealed class PartitionTests
             for (var round = 0; round < 6; round++)
             {
                 var cut = random.Next(4);
-                world.Nodes.Cut([nodes[cut]], nodes.Where((_, i) => i != cut));
+                world.Nodes.Partition([nodes[cut]], nodes.Where((_, i) => i != cut));
                 for (var i = 0; i < 40; i++)
                 {
                     writes.Add(WriteAsync(bags[random.Next(3)], random));
@@ -44,7 +44,7 @@ public sealed class PartitionTests
     }
 
     [Fact]
-    public void Watchers_hear_of_another_state_with_the_same_revision()
+    public void Watchers_are_notified_of_a_different_state_with_the_same_revision()
     {
         using var world = new CollectionWorld();
         world.Run(async () =>
@@ -57,7 +57,7 @@ public sealed class PartitionTests
             await using var view = others[1].Collections.RegisterReader<string>("r");
             await world.OnlineAsync(kept, view);
             await world.ReachAsync(await lost.WriteAsync("common"), kept, view);
-            world.Nodes.Cut([alone], others);
+            world.Nodes.Partition([alone], others);
             await world.DelayAsync(20);
             await lost.WriteAsync("lost");
             var revision = await lost.WriteAsync("lost, too");
@@ -76,7 +76,7 @@ public sealed class PartitionTests
     }
 
     [Fact]
-    public void The_log_tells_of_writes_that_are_lost_where_two_began_apart_and_the_other_is_further()
+    public void A_rollback_after_separate_bootstraps_is_logged()
     {
         using var world = new CollectionWorld();
         world.Run(async () =>
@@ -99,7 +99,7 @@ public sealed class PartitionTests
     }
 
     [Fact]
-    public void The_log_tells_from_where_on_writes_are_lost_in_a_partition()
+    public void A_rollback_after_a_partition_is_logged_with_its_range()
     {
         using var world = new CollectionWorld();
         world.Run(async () =>
@@ -115,7 +115,7 @@ public sealed class PartitionTests
             var common = await few.PushBackAsync("common");
             await world.ReachAsync(common, many, view);
 
-            world.Nodes.Cut([alone], others);
+            world.Nodes.Partition([alone], others);
             await world.DelayAsync(20);
             await few.PushBackAsync("lost");
             await few.PushBackAsync("lost, too");

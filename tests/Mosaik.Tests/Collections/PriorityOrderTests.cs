@@ -29,7 +29,7 @@ public sealed partial class PriorityOrderTests
     }
 
     [Fact]
-    public void A_comparer_that_is_not_used_is_named_unless_the_program_has_chosen()
+    public void An_unused_comparer_is_logged_unless_the_order_is_set_explicitly()
     {
         using var world = new CollectionWorld();
         world.Run(async () =>

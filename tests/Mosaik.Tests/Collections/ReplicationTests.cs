@@ -63,7 +63,7 @@ public sealed class ReplicationTests : IDisposable
     });
 
     [Theory, MemberData(nameof(Kinds))]
-    public void What_was_cleared_stays_away(string kind) => _world.Run(async () =>
+    public void Cleared_items_do_not_return(string kind) => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(2);
         await using var writer = Bag.Write(kind, nodes[0]);
@@ -80,7 +80,7 @@ public sealed class ReplicationTests : IDisposable
     });
 
     [Theory, MemberData(nameof(Kinds))]
-    public void Nothing_to_write_is_not_written(string kind) => _world.Run(async () =>
+    public void An_empty_batch_is_not_written(string kind) => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(1);
         await using var writer = Bag.Write(kind, nodes[0]);
@@ -96,7 +96,7 @@ public sealed class ReplicationTests : IDisposable
     [Theory]
     [InlineData("Map", 1, 100), InlineData("Set", 100, 30), InlineData("Vec", 1000, 100), InlineData("PriorityQueue", 1000, 1)]
     [InlineData("Map", 0, 10), InlineData("Vec", 10_000, 1000), InlineData("PriorityQueue", 10_000, 10_000), InlineData("Map", 10, 100_000)]
-    public void States_travel_in_batches_of_any_size(string kind, int size, int batch) => _world.Run(async () =>
+    public void Snapshots_are_transferred_in_batches_of_any_size(string kind, int size, int batch) => _world.Run(async () =>
     {
         var options = new CollectionOptions { Sync = new SnapshotSyncOptions { FetchBatchSize = batch } };
         var nodes = await _world.StartAsync(2);
@@ -114,7 +114,7 @@ public sealed class ReplicationTests : IDisposable
     });
 
     [Theory, MemberData(nameof(Kinds))]
-    public void Writes_go_on_while_members_catch_up(string kind) => _world.Run(async () =>
+    public void Writes_continue_while_members_catch_up(string kind) => _world.Run(async () =>
     {
         var options = new CollectionOptions { Sync = new SnapshotSyncOptions { FetchBatchSize = 20 } };
         var nodes = await _world.StartAsync(2);

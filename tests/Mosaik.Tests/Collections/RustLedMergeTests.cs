@@ -12,64 +12,64 @@ public sealed class RustLedMergeTests
     private const int Late = 2;
     private const int Other = 3;
 
-    private delegate Task Divide(params int[] parts);
+    private delegate Task Partition(params int[] sides);
 
     [Fact]
-    public void A_late_member_does_not_bring_again_what_was_merged_and_removed() => Run(1, async (maps, divide) =>
+    public void A_late_member_does_not_restore_a_key_that_was_merged_and_removed() => Run(1, async (maps, partition) =>
     {
         await maps[Early].SetAsync("job", 1);
-        await divide(0, 1, 0, 1);
+        await partition(0, 1, 0, 1);
         Assert.True(await maps[Other].TryCompareExchangeAsync("job", 1, default));
-        await divide(0, 0, 0, 0);
+        await partition(0, 0, 0, 0);
         Assert.All(maps, map => Assert.Equal(["other"], map.Keys));
     });
 
     [Fact]
-    public void A_late_member_knows_a_value_that_was_merged_over_an_earlier_one() => Run(1, members: 5, scenario: async (maps, divide) =>
+    public void A_late_member_knows_a_value_that_was_merged_over_an_earlier_one() => Run(1, members: 5, scenario: async (maps, partition) =>
     {
         await maps[Early].SetAsync("job", 1);
-        await divide(0, 1, 0, 1, 0);
+        await partition(0, 1, 0, 1, 0);
         await maps[Late].SetAsync("job", 2);
-        await divide(0, 1, 1, 1, 0);
+        await partition(0, 1, 1, 1, 0);
         Assert.True(await maps[Other].TryCompareExchangeAsync("job", 2, default));
-        await divide(0, 0, 0, 0, 0);
+        await partition(0, 0, 0, 0, 0);
         Assert.All(maps, map => Assert.Equal(["other"], map.Keys));
     });
 
     // The seed decides which side has the higher term, and therefore wins.
     [Theory]
     [InlineData(1), InlineData(2), InlineData(3), InlineData(4), InlineData(5), InlineData(6)]
-    public void A_value_of_a_late_member_does_not_outlive_the_one_that_its_part_has_written_over_it(ulong seed) => Run(seed, async (maps, divide) =>
+    public void A_late_members_value_loses_to_a_later_write_from_its_own_side(ulong seed) => Run(seed, async (maps, partition) =>
     {
         await maps[Late].SetAsync("job", 1);
-        await divide(0, 0, 2, 1);
+        await partition(0, 0, 2, 1);
         await maps[Early].SetAsync("job", 2);
         await maps[Late].SetAsync("late", 1);
-        await divide(0, 1, 2, 1);
-        await divide(0, 1, 1, 1);
-        await divide(0, 0, 0, 0);
+        await partition(0, 1, 2, 1);
+        await partition(0, 1, 1, 1);
+        await partition(0, 0, 0, 0);
         Assert.All(maps, map => Assert.Equal("job=2 late=1 other=1", Text(map)));
     });
 
     [Theory]
     [InlineData(1), InlineData(2)]
-    public void Its_followers_merge_into_the_state_of_another_Rust_member(ulong seed) => Run(seed, isOtherPlain: true, scenario: async (maps, divide) =>
+    public void Followers_of_a_Rust_leader_merge_into_the_state_of_another_Rust_member(ulong seed) => Run(seed, isOtherPlain: true, scenario: async (maps, partition) =>
     {
         await maps[Early].SetAsync("job", 1);
         for (var i = 0; i < 10; i++)
             await maps[Other].SetAsync("other", 1);
-        await divide(0, 0, 0, 0);
+        await partition(0, 0, 0, 0);
         Assert.All(maps, map => Assert.Equal("job=1 other=1", Text(map)));
     });
 
     // With these seeds, the Rust member is elected before its follower has reconnected to the other side.
     [Theory]
     [InlineData(15), InlineData(29), InlineData(33)]
-    public void Its_follower_merges_when_it_leads_again_with_the_state_of_the_other_part(ulong seed) => Run(seed, async (maps, divide) =>
+    public void A_follower_merges_when_its_Rust_leader_returns_with_the_other_sides_state(ulong seed) => Run(seed, async (maps, partition) =>
     {
-        await divide(0, 0, 2, 1);
+        await partition(0, 0, 2, 1);
         await maps[Early].SetAsync("job", 1);
-        await divide(0, 0, 2, 0);
+        await partition(0, 0, 2, 0);
         Assert.All([maps[0], maps[Early], maps[Other]], map => Assert.Equal("job=1 other=1", Text(map)));
     });
 
@@ -78,7 +78,7 @@ public sealed class RustLedMergeTests
     private static string Text(Map<string, int> map) => string.Join(' ', map.Select(e => $"{e.Key}={e.Value}").Order());
 
     /// <summary>Runs a scenario after one member has been isolated and has written.</summary>
-    private static void Run(ulong seed, Func<Map<string, int>[], Divide, Task> scenario, bool isOtherPlain = false, int members = 4)
+    private static void Run(ulong seed, Func<Map<string, int>[], Partition, Task> scenario, bool isOtherPlain = false, int members = 4)
     {
         using var world = new CollectionWorld(seed);
         world.Run(async () =>
@@ -90,15 +90,15 @@ public sealed class RustLedMergeTests
             await world.OnlineAsync(maps);
             await plain.SetAsync("done", 0);
             await world.DelayAsync(1);
-            await DivideAsync([.. nodes.Select(static (_, i) => i == Other ? 1 : 0)]);
+            await PartitionAsync([.. nodes.Select(static (_, i) => i == Other ? 1 : 0)]);
             await maps[Other].SetAsync("other", 1);
             await maps[Other].RemoveAsync("done");
-            await scenario(maps, DivideAsync);
+            await scenario(maps, PartitionAsync);
 
-            async Task DivideAsync(params int[] parts)
+            async Task PartitionAsync(params int[] sides)
             {
                 await world.DelayAsync(1);
-                await world.DivideAsync(nodes, parts);
+                await world.PartitionAsync(nodes, sides);
             }
         });
     }

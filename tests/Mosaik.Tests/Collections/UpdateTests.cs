@@ -25,7 +25,7 @@ public sealed class UpdateTests : IDisposable
 
     [Theory]
     [InlineData(0), InlineData(1), InlineData(2)]
-    public void A_node_that_never_stops_lets_the_others_have_their_turns(int busy) => _world.Run(async () =>
+    public void A_continuously_updating_node_does_not_starve_the_others(int busy) => _world.Run(async () =>
     {
         var (maps, isOver) = (await OpenAsync<int>(3), false);
         var counting = CountAsync();
@@ -79,7 +79,7 @@ public sealed class UpdateTests : IDisposable
     });
 
     [Fact]
-    public void All_who_add_a_key_get_the_same_value() => _world.Run(async () =>
+    public void Concurrent_GetOrAdd_calls_return_the_same_value() => _world.Run(async () =>
     {
         var maps = await OpenAsync<int>(3);
         var values = await Task.WhenAll(maps.Select((map, i) => map.GetOrAddAsync("k", _ => i).AsTask()));
@@ -89,7 +89,7 @@ public sealed class UpdateTests : IDisposable
     });
 
     [Fact]
-    public void Of_many_only_what_is_unchanged_is_removed() => _world.Run(async () =>
+    public void A_conditional_bulk_removal_skips_changed_entries() => _world.Run(async () =>
     {
         var maps = await OpenAsync<int>(3, hasRustMembers: true);
         await maps[0].SetManyAsync(Enumerable.Range(0, 5000).Select(static i => KeyValuePair.Create($"{i}", i)));

@@ -84,7 +84,7 @@ public sealed partial class PrometheusTests
     [Theory]
     [InlineData("localhost:9464", 200), InlineData("[::1]:9464", 200), InlineData("host.docker.internal:9464", 200), InlineData("shop-1", 200)]
     [InlineData("rebound.example:9464", 421), InlineData("127.0.0.1.example", 421)]
-    public async Task On_loopback_names_that_strangers_control_get_nothing(string host, int status)
+    public async Task A_loopback_endpoint_rejects_host_names_that_allow_dns_rebinding(string host, int status)
     {
         await using var node = await StartAsync("prometheus-10", AnyPort);
         using var client = new HttpClient();
@@ -94,7 +94,7 @@ public sealed partial class PrometheusTests
     }
 
     [Fact]
-    public async Task Callers_that_stay_make_room_for_a_short_request()
+    public async Task Long_lived_connections_are_evicted_for_a_new_request()
     {
         var arrived = new CountdownEvent(HttpResponder.MaxConnections);
         using var counting = arrived;
@@ -126,7 +126,7 @@ public sealed partial class PrometheusTests
     }
 
     [Fact]
-    public async Task What_a_node_has_left_is_not_shown_any_more()
+    public async Task Metrics_of_a_closed_collection_are_removed()
     {
         await using var node = await StartAsync("prometheus-8", AnyPort);
         var map = node.Collections.Map<int, int>("left");
@@ -188,7 +188,7 @@ public sealed partial class PrometheusTests
     }
 
     [Fact]
-    public async Task An_address_that_another_program_has_ends_the_start()
+    public async Task An_address_in_use_fails_the_start()
     {
         using var other = new TcpListener(AnyPort);
         other.Start();
@@ -203,14 +203,14 @@ public sealed partial class PrometheusTests
     [InlineData("nonsense\r\n\r\n", "HTTP/1.1 400 ")]
     [InlineData("GET nothing HTTP/1.1\r\n\r\n", "HTTP/1.1 400 ")]
     [InlineData("HEAD / HTTP/1.0\r\n\r\n", "HTTP/1.1 200 ")]
-    public async Task What_is_no_question_is_answered_too(string request, string begin)
+    public async Task Malformed_and_non_GET_requests_get_a_response(string request, string begin)
     {
         await using var node = await StartAsync("prometheus-6", AnyPort);
         Assert.StartsWith(begin, await SendAsync(node.PrometheusEndpoint!, request), StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task A_request_without_an_end_is_refused_at_its_limit()
+    public async Task An_unterminated_request_is_rejected_at_the_size_limit()
     {
         await using var node = await StartAsync("prometheus-7", AnyPort);
         Assert.StartsWith("HTTP/1.1 400 ", await SendAsync(node.PrometheusEndpoint!, "GET / HTTP/1.1\r\n" + new string('x', 16 * 1024 - 16)), StringComparison.Ordinal);

@@ -110,7 +110,7 @@ public sealed class TracingTests : IDisposable
     });
 
     [Fact]
-    public void What_a_member_applies_for_somebody_unknown_is_a_trace_of_its_own() => _world.Run(async () =>
+    public void A_command_without_a_shared_trace_context_starts_a_new_trace() => _world.Run(async () =>
     {
         // One node does not share trace contexts, like nodes of older versions.
         var silent = await _world.Discovery.StartAsync(configure: o => o with { Groups = o.Groups with { SharesTraces = false } });
@@ -120,18 +120,18 @@ public sealed class TracingTests : IDisposable
         foreach (var group in groups)
             await _world.WithinAsync(group.When.Online().WaitAsync(), 60);
         using var request = Callers.StartActivity("request")!; // there is a listener
-        var told = (long)(await groups[1].ExecuteAsync(GroupWorld.Increment(1))).Value;
-        var untold = (long)(await groups[0].ExecuteAsync(GroupWorld.Increment(1))).Value;
-        await _world.UntilAsync(() => Applied(told).Length == 3 && Applied(untold).Length == 3, 30, "all spans are there");
-        Assert.Equal([false, true, true], IsInTrace(told));
-        Assert.Equal([true, false, false], IsInTrace(untold));
+        var shared = (long)(await groups[1].ExecuteAsync(GroupWorld.Increment(1))).Value;
+        var unshared = (long)(await groups[0].ExecuteAsync(GroupWorld.Increment(1))).Value;
+        await _world.UntilAsync(() => Applied(shared).Length == 3 && Applied(unshared).Length == 3, 30, "all spans are there");
+        Assert.Equal([false, true, true], IsInTrace(shared));
+        Assert.Equal([true, false, false], IsInTrace(unshared));
 
         IEnumerable<bool> IsInTrace(long index) =>
             nodes.Select(n => Applied(index).Single(s => Equals(s.GetTagItem("mosaik.node"), n.Local.Id.ToString("S", null))).TraceId == request.TraceId);
     });
 
     [Fact]
-    public void A_node_that_leaves_after_its_command_has_told_whose_it_is() => _world.Run(async () =>
+    public void A_node_sends_its_trace_context_before_it_leaves() => _world.Run(async () =>
     {
         var (nodes, groups) = await _world.ClusterAsync(3);
         using var request = Callers.StartActivity("request")!; // there is a listener
@@ -142,7 +142,7 @@ public sealed class TracingTests : IDisposable
     });
 
     [Fact]
-    public void A_node_that_takes_no_notes_is_left_alone_for_a_while() => _world.Run(async () =>
+    public void A_peer_that_rejects_trace_contexts_is_retried_only_periodically() => _world.Run(async () =>
     {
         const int TracesNotTaken = 4047;
         var log = new ListLogger();
@@ -164,7 +164,7 @@ public sealed class TracingTests : IDisposable
     });
 
     [Fact]
-    public void Who_sends_no_notes_but_something_else_is_cut_off() => _world.Run(async () =>
+    public void A_malformed_trace_message_closes_the_link() => _world.Run(async () =>
     {
         var (nodes, _) = await _world.ClusterAsync(2);
         var link = await nodes[0].Local.OpenLinkAsync(WireProtocol.Traces, nodes[1].Local.Address, nodes[0].Local.Termination, default);
@@ -175,7 +175,7 @@ public sealed class TracingTests : IDisposable
     });
 
     [Fact]
-    public void A_command_that_fails_says_so() => _world.Run(async () =>
+    public void A_failed_command_has_an_error_span() => _world.Run(async () =>
     {
         var (_, groups) = await _world.ClusterAsync(1);
         var waiting = groups[0].ExecuteAsync(GroupWorld.Increment(1), new CancellationToken(canceled: true));
@@ -186,7 +186,7 @@ public sealed class TracingTests : IDisposable
     });
 
     [Fact]
-    public void A_datum_is_published_below_the_caller() => _world.Run(async () =>
+    public void A_publish_span_is_a_child_of_the_callers_span() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var producer = nodes[0].Streams.Produce<string>();

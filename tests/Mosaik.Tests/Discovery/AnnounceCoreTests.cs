@@ -33,12 +33,12 @@ public sealed class AnnounceCoreTests
         string[] all =
         [
             .. effects.Announce ? ["announce"] : Array.Empty<string>(),
-            .. effects.Restamp ? ["restamp"] : Array.Empty<string>(),
+            .. effects.RenewVersion ? ["restamp"] : Array.Empty<string>(),
             .. effects.Joins.Count > 0 ? [$"join {effects.Joins.Count}"] : Array.Empty<string>(),
-            .. effects.Observed.Count > 0 ? [$"observe {effects.Observed.Count}"] : Array.Empty<string>(),
-            .. effects.Refreshes.Count > 0 ? [$"refresh {effects.Refreshes.Count}"] : Array.Empty<string>(),
+            .. effects.UnknownNeighbors.Count > 0 ? [$"observe {effects.UnknownNeighbors.Count}"] : Array.Empty<string>(),
+            .. effects.PeersToResync.Count > 0 ? [$"refresh {effects.PeersToResync.Count}"] : Array.Empty<string>(),
         ];
-        _withdrawn.AddRange(effects.Withdrawn);
+        _withdrawn.AddRange(effects.WithdrawnJoins);
         effects.Clear();
         return string.Join(", ", all);
     }
@@ -67,7 +67,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void Fix_14_without_neighbors_only_the_fact_waits_and_the_first_one_hears_the_latest()
+    public void Fix_14_announcements_are_deferred_without_neighbors_and_the_first_neighbor_gets_the_latest()
     {
         Online(withNeighbor: false);
         for (var i = 1; i <= 50; i++)
@@ -94,7 +94,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void A_refresh_that_is_under_way_is_asked_for_once_and_then_announced()
+    public void A_pending_refresh_is_requested_once_and_then_announced()
     {
         Online();
         At(8000);
@@ -158,7 +158,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void Joining_goes_on_after_2_s_to_60_s_until_there_is_a_neighbor()
+    public void Joins_are_retried_with_a_backoff_of_2_to_60_s_until_there_is_a_neighbor()
     {
         _catalog.AddRange(Enumerable.Range(1, 100).Select(Id));
         _core.OnPublished(Version(0), false, Now);
@@ -232,7 +232,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void Peers_observed_while_others_were_asked_to_take_the_node_in_are_joined_only_if_these_do_not()
+    public void Peers_observed_during_pending_joins_are_joined_only_if_those_fail()
     {
         Online(withNeighbor: false); // the bootstrap peers are joined
         At(100);
@@ -259,7 +259,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void A_bootstrap_peer_that_was_missed_is_joined_when_it_is_reached_again()
+    public void An_unreachable_bootstrap_peer_is_joined_when_it_is_reached_again()
     {
         Online();
         _core.OnReached(Id(1001), Now);
@@ -274,7 +274,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void Who_could_not_be_reached_is_not_waited_for_once_there_are_neighbors()
+    public void Unanswered_joins_are_withdrawn_once_there_are_neighbors()
     {
         Online(withNeighbor: false);
         At(100);
@@ -293,7 +293,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void Who_is_alone_waits_for_those_it_asked()
+    public void An_isolated_node_keeps_its_pending_joins()
     {
         Online(withNeighbor: false);
         At(5000);
@@ -306,7 +306,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void Who_was_announced_or_is_wanted_by_the_user_is_not_withdrawn()
+    public void Joins_of_announced_or_explicitly_dialed_peers_are_not_withdrawn()
     {
         Online();
         _core.OnAnnounced(Id(1001));
@@ -325,7 +325,7 @@ public sealed class AnnounceCoreTests
     [InlineData(2100, 3000, 3, false)] // the peer started later and found the existing entry
     [InlineData(0, 1900, 3, false)] // the announcement may still be in flight
     [InlineData(0, 3000, 4, false)] // this node is on the larger side
-    public void Where_parts_of_the_network_meet_the_smaller_one_is_announced_anew(int started, int at, int peers, bool isAnnounced)
+    public void After_a_partition_heals_the_smaller_side_announces_again(int started, int at, int peers, bool isAnnounced)
     {
         Online(); // announces at 0
         At(at);
@@ -337,7 +337,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void A_lag_is_made_up_for_by_one_sync_or_by_joining()
+    public void A_gossip_lag_triggers_one_sync_or_a_rejoin()
     {
         Online();
         At(1000);
@@ -369,7 +369,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void A_plain_peer_that_has_synced_is_joined_while_there_is_room_and_one_at_a_time()
+    public void Synced_Rust_peers_are_joined_one_at_a_time_until_the_active_view_is_full()
     {
         Online();
         At(1000);
@@ -387,7 +387,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void Nothing_is_announced_after_the_farewell()
+    public void Nothing_is_announced_after_the_departure()
     {
         Online();
         At(1000);
@@ -404,7 +404,7 @@ public sealed class AnnounceCoreTests
     }
 
     [Fact]
-    public void A_topic_that_is_subscribed_anew_has_no_neighbors_yet()
+    public void A_resubscribed_topic_has_no_neighbors_yet()
     {
         Online();
         At(1000);
@@ -424,11 +424,11 @@ public sealed class AnnounceCoreTests
         At(1150);
         _core.OnNeighborUp(Id(2), true, Now);
         _core.OnNeighborUp(Id(3), true, Now);
-        Assert.Equal([Id(2)], _core.Effects.Refreshes);
+        Assert.Equal([Id(2)], _core.Effects.PeersToResync);
         Take();
 
         _core.OnNeighborDown(Id(2), Now);
         _core.OnNeighborUp(Id(4), true, Now);
-        Assert.Empty(_core.Effects.Refreshes); // neighbor 3 has delivered the announcements
+        Assert.Empty(_core.Effects.PeersToResync); // neighbor 3 has delivered the announcements
     }
 }

@@ -65,7 +65,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void Changes_are_announced_within_milliseconds_and_what_changes_nothing_is_not() => Run(async world =>
+    public void Changes_are_announced_within_milliseconds_and_no_ops_are_not() => Run(async world =>
     {
         (var node, var gossip) = await StartAsync(world);
         gossip.Up(Hop);
@@ -146,7 +146,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void Stored_entries_and_refused_ones_are_not_verified_and_of_a_burst_only_the_newest_is() => Run(async world =>
+    public void Verification_skips_stored_and_rejected_entries_and_all_but_the_newest_of_a_burst() => Run(async world =>
     {
         (var node, var gossip) = await StartAsync(world);
         var verifier = node.Discovery.Driver.Verification.Verifier;
@@ -197,7 +197,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void A_flood_of_identities_is_cut_and_the_other_neighbors_are_still_heard() => Run(async world =>
+    public void A_flood_of_entries_is_throttled_without_affecting_other_neighbors() => Run(async world =>
     {
         (var node, var gossip) = await StartAsync(world);
         var verifier = node.Discovery.Driver.Verification.Verifier;
@@ -281,7 +281,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void An_abort_says_nothing() => Run(async world =>
+    public void An_abort_announces_no_departure() => Run(async world =>
     {
         (var node, var gossip) = await StartAsync(world);
         gossip.Up(Hop);
@@ -310,7 +310,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void Bootstrap_peers_are_joined_at_once_and_again_and_dialled_ones_whatever_there_is() => Run(async world =>
+    public void Bootstrap_joins_are_retried_while_isolated_and_dialed_peers_are_always_joined() => Run(async world =>
     {
         PeerId first = TestEntries.Key(1).PeerId, second = TestEntries.Key(2).PeerId;
         (var node, var gossip) = await StartAsync(
@@ -328,7 +328,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void A_lone_node_joins_whom_it_synced_with() => Run(async world =>
+    public void An_isolated_node_joins_the_peers_it_syncs_with() => Run(async world =>
     {
         (var node, var gossip) = await StartAsync(world);
         Network other = await world.StartAsync(gossip: _ => null), third = await world.StartAsync(gossip: _ => null);
@@ -344,7 +344,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void What_a_sync_brings_that_gossip_has_missed_is_passed_on_but_not_by_a_newcomer() => Run(async world =>
+    public void Entries_learned_only_by_sync_are_gossiped_unless_the_node_has_just_joined() => Run(async world =>
     {
         var missed = TestEntries.Make(50, world.NowMs, world.NowMs, world.Id);
         var other = await world.StartAsync(gossip: _ => null);
@@ -463,7 +463,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void Fix_19_an_announcement_of_ourselves_that_is_newer_is_overtaken() => Run(async world =>
+    public void Fix_19_the_node_supersedes_a_newer_announcement_of_its_own_id() => Run(async world =>
     {
         var key = TestEntries.Key(7);
         (var node, var gossip) = await StartAsync(world, key: key);
@@ -478,7 +478,7 @@ public sealed partial class AnnouncerTests
     });
 
     [Fact]
-    public void A_changed_address_is_announced_and_told_to_gossip() => Run(async world =>
+    public void A_changed_address_is_announced_and_passed_to_gossip() => Run(async world =>
     {
         (var node, var gossip) = await StartAsync(world);
         gossip.Up(Hop);

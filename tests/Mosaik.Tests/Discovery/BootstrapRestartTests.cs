@@ -24,7 +24,7 @@ public sealed class BootstrapRestartTests
     [InlineData(3, 5)]
     [InlineData(4, 20)]
     [InlineData(5, 120)]
-    public void All_is_whole_again_soon(ulong seed, double downSeconds)
+    public void Catalogs_converge_soon_after_the_restart(ulong seed, double downSeconds)
     {
         using var world = new DiscoveryWorld(seed);
         using var datagrams = new InMemoryDatagramNetwork(world.Scheduler.TimeProvider, new SimulationRandom(seed).Stream("datagrams"));
@@ -37,7 +37,7 @@ public sealed class BootstrapRestartTests
             var others = new List<Network>();
             for (var i = 0; i < Others; i++)
                 others.Add(await StartAsync(datagrams.AddHost(), options));
-            await world.UntilAsync(() => IsWhole(first), 10 * Second, "complete catalogs");
+            await world.UntilAsync(() => HasConverged(first), 10 * Second, "complete catalogs");
             // Wait until the startup traffic has finished.
             await world.DelayAsync((60 + (seed * 1.3)) * Second);
 
@@ -49,10 +49,10 @@ public sealed class BootstrapRestartTests
             // Connected peers send a packet within 5 s. Peers whose dials failed back off for about the length of the downtime, at most 60
             // s.
             var limit = Math.Min(Math.Max(6, downSeconds), 75) * Second;
-            await world.UntilAsync(() => IsWhole(again), limit, "all know all, and the new run");
+            await world.UntilAsync(() => HasConverged(again), limit, "all know all, and the new run");
             TestContext.Current.TestOutputHelper?.WriteLine($"down for {downSeconds} s: whole after {world.Scheduler.Now - from}");
 
-            bool IsWhole(Network bootstrap) =>
+            bool HasConverged(Network bootstrap) =>
                 bootstrap.Discovery.Catalog.SignedPeersCount == Others
                 && others.TrueForAll(n => n.Discovery.Catalog.SignedPeersCount == Others
                     && n.Discovery.Catalog.GetSigned(bootstrap.Local.Id)?.Version.Start == bootstrap.Discovery.Me.Version.Start);

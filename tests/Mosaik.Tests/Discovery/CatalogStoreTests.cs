@@ -78,7 +78,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void Fix_15_an_entry_is_fresh_up_to_its_horizon_and_not_longer()
+    public void Fix_15_an_entry_is_fresh_exactly_until_it_expires()
     {
         var store = Store();
         store.Upsert(TestEntries.Make(1, Now, Now), Now);
@@ -101,7 +101,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void Keep_alives_move_the_horizon_without_touching_the_heap()
+    public void Keep_alives_extend_the_expiry_without_touching_the_heap()
     {
         var store = Store();
         for (var i = 0; i < 100; i++)
@@ -117,7 +117,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void A_peer_that_returns_after_its_horizon_departs_before_it_is_discovered_again()
+    public void A_peer_that_returns_after_expiring_departs_before_it_is_rediscovered()
     {
         var store = Store();
         store.Upsert(TestEntries.Make(1, Now, Now), Now);
@@ -126,7 +126,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void Fix_8_A2_an_entry_from_the_future_counts_from_its_receipt_on()
+    public void Fix_8_A2_a_future_dated_entry_expires_relative_to_its_receipt()
     {
         const long ahead = Now + 7_200_000;
         var store = Store();
@@ -145,7 +145,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void Plain_peers_are_given_the_time_that_rust_nodes_take_between_keep_alives()
+    public void Rust_peers_do_not_expire_within_their_keep_alive_interval()
     {
         var store = new CatalogStore(TestEntries.Network, Self, new DiscoveryOptions { PurgeAfter = TimeSpan.FromSeconds(30) });
         store.Upsert(TestEntries.Make(1, Now, Now), Now);
@@ -161,7 +161,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void A_process_after_one_whose_clock_was_ahead_is_not_taken_for_an_earlier_one()
+    public void A_restart_after_a_run_with_a_fast_clock_is_not_mistaken_for_an_earlier_run()
     {
         const long ahead = Now + 7_200_000;
         var store = Store();
@@ -177,7 +177,7 @@ public sealed class CatalogStoreTests
     [Theory]
     [InlineData(7_200_000)]
     [InlineData(-7_200_000)]
-    public void When_the_wall_clock_is_set_what_it_measured_moves_along(long by)
+    public void A_wall_clock_jump_shifts_local_deadlines(long by)
     {
         var store = Store();
         store.Upsert(TestEntries.Make(1, Now + by, Now + by), Now); // the peer's clock is correct and the local clock is wrong
@@ -221,7 +221,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void A_tombstone_is_forgotten_after_the_horizon()
+    public void A_tombstone_expires_after_the_purge_interval()
     {
         var store = Store();
         Assert.Equal(DepartureDecision.TombstoneOnly, store.Depart(Id(1), new PeerVersion(Now, Now), Now, Now));
@@ -248,7 +248,7 @@ public sealed class CatalogStoreTests
         Assert.Equal(DepartureDecision.Dropped, Store().Depart(Self, new PeerVersion(Now, Now), Now, Now));
 
     [Fact]
-    public void At_most_10000_tombstones_the_earliest_goes_first()
+    public void The_oldest_tombstone_is_evicted_above_10000()
     {
         var store = Store();
         for (var i = 0; i <= Tombstones.MaxCount; i++)
@@ -259,7 +259,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void A6_a_full_catalog_keeps_those_who_refresh_themselves()
+    public void A6_a_full_catalog_keeps_recently_refreshed_peers()
     {
         var store = Store(maxEntries: 3);
         for (var i = 1; i <= 3; i++)
@@ -308,7 +308,7 @@ public sealed class CatalogStoreTests
     }
 
     [Fact]
-    public void Fix_16_the_limit_of_round_trip_times_hides_and_does_not_count()
+    public void Fix_16_peers_above_the_rtt_limit_are_hidden_and_not_counted()
     {
         var store = Store(Options with { MaxRtt = TimeSpan.FromMilliseconds(100) });
         for (var i = 1; i <= 3; i++)

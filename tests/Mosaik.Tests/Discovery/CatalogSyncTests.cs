@@ -40,7 +40,7 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void A_peer_that_was_named_and_is_not_reached_is_told_once()
+    public void An_unreachable_dialed_peer_causes_one_warning()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -154,22 +154,22 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void A_caller_that_gives_up_at_the_end_of_its_sync_harms_nobody()
+    public void Canceling_a_sync_as_it_completes_does_not_affect_the_node()
     {
         using var world = new DiscoveryWorld();
-        using var patience = new CancellationTokenSource();
+        using var cancellation = new CancellationTokenSource();
         world.Run(async () =>
         {
             // Cancel right after the merge, so that the sync completes before the loop sees the cancellation.
             var hook = new SyncedHook(() => world.Scheduler.Start(() =>
             {
-                patience.Cancel();
+                cancellation.Cancel();
                 return Task.CompletedTask;
             }));
             var a = await world.StartAsync(configure: options => options with { LoggerFactory = hook });
             var b = await world.StartAsync();
             await Assert.ThrowsAnyAsync<OperationCanceledException>(
-                async () => await a.SyncWithAsync(b.Local.Address, patience.Token));
+                async () => await a.SyncWithAsync(b.Local.Address, cancellation.Token));
             await world.DelayAsync(Second);
             await a.SyncWithAsync(b.Local.Address);
             Assert.False(a.Completion.IsCompleted);
@@ -218,7 +218,7 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void A_peer_that_broke_off_its_sync_is_synced_with()
+    public void The_node_syncs_back_with_a_peer_that_aborted_its_sync()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -265,7 +265,7 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void A_caller_who_knows_the_address_does_not_fail_with_a_sync_that_began_without_it()
+    public void A_sync_with_the_right_address_does_not_share_the_failure_of_one_without_it()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -279,7 +279,7 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void A_caller_does_not_fail_with_the_sync_of_an_earlier_one_but_with_that_of_one_who_came_with_it()
+    public void A_sync_failure_is_shared_by_simultaneous_callers_but_not_by_later_ones()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -295,7 +295,7 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void A_cancelled_caller_ends_a_sync_that_nobody_else_wants()
+    public void Canceling_the_only_caller_aborts_the_sync()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -312,7 +312,7 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void Disposal_ends_those_who_wait_for_a_sync()
+    public void Disposal_fails_pending_syncs()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -329,7 +329,7 @@ public sealed class CatalogSyncTests
     }
 
     [Fact]
-    public void A_silent_responder_is_given_up_after_ten_seconds()
+    public void A_silent_responder_times_out_after_ten_seconds()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>

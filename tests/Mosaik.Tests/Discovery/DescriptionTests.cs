@@ -11,26 +11,26 @@ public sealed class DescriptionTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void A_text_is_passed_on_by_a_node_that_knows_nothing_of_it_and_is_replaced_and_taken_away() => _world.Run(async () =>
+    public void Setting_replacing_and_removing_a_description_propagates_through_a_Rust_node() => _world.Run(async () =>
     {
         var plain = await _world.StartAsync(DiscoveryWorld.Quiet with { Gossip = new() { EmulatesRust = true } });
         var joining = DiscoveryWorld.Quiet with { BootstrapPeers = [plain.Local.Address] };
-        var (teller, reader) = (await _world.StartAsync(joining), await _world.StartAsync(joining));
-        _world.Transports.Links.Isolate([teller.Local.Address.EndPoints.Single().Address], [reader.Local.Address.EndPoints.Single().Address]);
-        teller.Discovery.Describe("zone", "");
+        var (publisher, reader) = (await _world.StartAsync(joining), await _world.StartAsync(joining));
+        _world.Transports.Links.Isolate([publisher.Local.Address.EndPoints.Single().Address], [reader.Local.Address.EndPoints.Single().Address]);
+        publisher.Discovery.Describe("zone", "");
         foreach (var text in (string?[])["http://10.0.0.5:8080", "größer ☃", null])
         {
-            Assert.True(teller.Discovery.Describe("http", text));
-            Assert.False(teller.Discovery.Describe("http", text));
+            Assert.True(publisher.Discovery.Describe("http", text));
+            Assert.False(publisher.Discovery.Describe("http", text));
             await _world.UntilAsync(
-                () => reader.Discovery.Catalog.Get(teller.Local.Id) is { } peer && peer.Description("http") == text && peer.Description("zone") == "",
+                () => reader.Discovery.Catalog.Get(publisher.Local.Id) is { } peer && peer.Description("http") == text && peer.Description("zone") == "",
                 TimeSpan.FromSeconds(10),
                 "read");
         }
     });
 
     [Fact]
-    public void What_is_no_short_text_is_neither_written_nor_read() => _world.Run(async () =>
+    public void Oversized_and_invalid_descriptions_are_rejected() => _world.Run(async () =>
     {
         var discovery = (await _world.StartAsync()).Discovery;
         discovery.Describe("longest", new string('x', Descriptions.MaxBytes));

@@ -14,7 +14,7 @@ public sealed class DiscoveryEventTests
     private static TimeSpan Milliseconds(double value) => TimeSpan.FromMilliseconds(value);
 
     [Fact]
-    public void Events_count_from_the_call_and_not_from_the_enumeration()
+    public void The_subscription_starts_at_the_call_and_not_at_the_enumeration()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -47,7 +47,7 @@ public sealed class DiscoveryEventTests
     }
 
     [Fact]
-    public void Fix_23_keep_alives_can_be_left_out_and_then_do_not_count()
+    public void Fix_23_excluded_keep_alives_do_not_fill_the_backlog()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -178,7 +178,7 @@ public sealed class DiscoveryEventTests
     }
 
     [Fact]
-    public void A_node_that_fails_is_no_normal_end_of_events_and_catalogs()
+    public void A_node_failure_faults_event_and_catalog_enumerations()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -210,7 +210,7 @@ public sealed class DiscoveryEventTests
     }
 
     [Fact]
-    public void Who_waits_for_events_is_not_taken_by_the_collector()
+    public void A_pending_event_reader_is_not_garbage_collected()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>

@@ -15,40 +15,40 @@ public sealed class DiscoveryPartsTests
     private const long Now = 1_760_000_000_000;
 
     [Fact]
-    public void The_DHT_is_asked_as_often_as_the_option_says_and_twelve_times_less_with_neighbors_or_in_vain()
+    public void DHT_polling_slows_twelvefold_with_neighbors_or_without_results()
     {
-        var pace = new DhtPollBackoff(TimeSpan.FromSeconds(2), static () => 0);
-        Assert.Equal(TimeSpan.FromSeconds(24), pace.Next(isIsolated: false, hasFound: false));
-        var pauses = Enumerable.Range(0, 30).Select(_ => pace.Next(isIsolated: true, hasFound: false).TotalSeconds).ToArray();
+        var backoff = new DhtPollBackoff(TimeSpan.FromSeconds(2), static () => 0);
+        Assert.Equal(TimeSpan.FromSeconds(24), backoff.Next(isIsolated: false, hasFound: false));
+        var pauses = Enumerable.Range(0, 30).Select(_ => backoff.Next(isIsolated: true, hasFound: false).TotalSeconds).ToArray();
         Assert.Equal([2, 4, 8, 16, 24], pauses.Distinct());
     }
 
     [Fact]
-    public void An_earlier_run_is_overtaken_three_times_and_then_somebody_must_be_there()
+    public void An_earlier_run_is_superseded_three_times_and_then_reported_as_a_duplicate()
     {
         var guard = new IdentityGuard(new DiscoveryOptions());
         var highWater = new PeerVersion(Now, Now);
         var found = new PeerVersion(Now + 1, Now + 1);
-        IdentityDecision Judge(int second)
+        IdentityDecision Probe(int second)
         {
             Assert.True(guard.TryBeginProbe(found, Second(second)));
             Assert.False(guard.TryBeginProbe(found, Second(second))); // one at a time
             return guard.OnProbeFinished(null, highWater, Second(second));
         }
 
-        Assert.Equal(new IdentityDecision(found, false, false), Judge(0));
+        Assert.Equal(new IdentityDecision(found, false, false), Probe(0));
         Assert.False(guard.TryBeginProbe(found, Second(4)));
-        Assert.Equal(default, Judge(14)); // once per interval
-        Assert.Equal(found, Judge(29).Supersede);
-        Assert.Equal(found, Judge(44).Supersede);
-        Assert.Equal(new IdentityDecision(null, true, false), Judge(59));
-        Assert.Equal(default, Judge(118));
-        Assert.True(Judge(123).Report);
+        Assert.Equal(default, Probe(14)); // once per interval
+        Assert.Equal(found, Probe(29).Supersede);
+        Assert.Equal(found, Probe(44).Supersede);
+        Assert.Equal(new IdentityDecision(null, true, false), Probe(59));
+        Assert.Equal(default, Probe(118));
+        Assert.True(Probe(123).Report);
         Assert.Null(guard.NextProbe);
     }
 
     [Fact]
-    public void An_older_entry_of_an_earlier_run_is_no_matter()
+    public void An_older_entry_of_an_earlier_run_is_ignored()
     {
         var guard = new IdentityGuard(new DiscoveryOptions());
         Assert.True(guard.TryBeginProbe(new PeerVersion(Now - 1000, Now - 500), Second(0)));
@@ -56,7 +56,7 @@ public sealed class DiscoveryPartsTests
     }
 
     [Fact]
-    public void Of_two_processes_the_first_one_moves_past_the_other()
+    public void The_first_of_two_duplicate_processes_supersedes_the_second()
     {
         var found = new PeerVersion(Now + 100, Now + 100);
         var first = new IdentityGuard(new DiscoveryOptions());
@@ -113,7 +113,7 @@ public sealed class DiscoveryPartsTests
     }
 
     [Fact]
-    public void A_log_line_per_peer_and_interval_and_the_others_are_counted()
+    public void Logging_is_limited_per_peer_and_interval_and_suppressed_lines_are_counted()
     {
         var limiter = new PeerLogLimiter(TimeSpan.FromMinutes(1), capacity: 3);
         bool Pass(int peer, int seconds, out int suppressed) =>
@@ -150,7 +150,7 @@ public sealed class DiscoveryPartsTests
     }
 
     [Fact]
-    public void An_entry_is_recalled_by_its_bytes_as_long_as_its_signature_is_remembered()
+    public void A_verified_entry_is_reused_while_its_signature_is_cached()
     {
         var verifier = new SignatureVerifier(new SignatureCache(2));
         SignedPeerEntry[] entries = [.. Enumerable.Range(1, 3).Select(i => Verified(TestEntries.Make(i, Now, Now).Bytes.ToArray()))];
@@ -207,7 +207,7 @@ public sealed class DiscoveryPartsTests
     }
 
     [Fact]
-    public void Without_need_nobody_is_probed()
+    public void Peers_are_probed_only_when_rtt_is_needed()
     {
         var peer = TestEntries.Key(1).PeerId;
         var prober = new RttProber(new DiscoveryOptions(), new SeededRandom(3));

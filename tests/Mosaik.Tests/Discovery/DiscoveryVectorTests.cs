@@ -17,10 +17,10 @@ public sealed class DiscoveryVectorTests
 {
     private static readonly VectorFile File = VectorFile.Load("discovery.json");
 
-    private static readonly PeerId Stranger = SecretKey.FromText("stranger").PeerId;
+    private static readonly PeerId UnknownPeer = SecretKey.FromText("stranger").PeerId;
 
     [Fact]
-    public void Every_category_is_walked()
+    public void Every_category_is_tested()
     {
         string[] walked =
         [
@@ -360,7 +360,7 @@ public sealed class DiscoveryVectorTests
             Options = new DiscoveryOptions(),
         };
         return SnapshotScan.TryScan(
-            frame.AsMemory(4), state, static _ => true, Stranger, 1760000001000, out scan, out var _);
+            frame.AsMemory(4), state, static _ => true, UnknownPeer, 1760000001000, out scan, out var _);
     }
 
     private static SignedPeerEntry? Verify(ParsedPeerEntry candidate)

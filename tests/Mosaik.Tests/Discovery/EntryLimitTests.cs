@@ -15,7 +15,7 @@ public sealed class EntryLimitTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void What_does_not_fit_is_refused_and_leaves_nothing_and_the_full_node_is_known() => _world.Run(async () =>
+    public void A_change_beyond_the_limit_is_rejected_without_effect_and_the_full_entry_still_syncs() => _world.Run(async () =>
     {
         var (node, other) = (await _world.StartAsync(), await _world.StartAsync());
         node.Discovery.AddTags(Tags(0, 8100));
@@ -42,7 +42,7 @@ public sealed class EntryLimitTests : IDisposable
     });
 
     [Fact]
-    public void Too_many_tags_end_the_start() => _world.Run(
+    public void Too_many_tags_fail_startup() => _world.Run(
         () => Assert.ThrowsAsync<EntryLimitException>(() => _world.StartAsync(DiscoveryWorld.Quiet with { Tags = [.. Tags(0, 8300)] })));
 
     [Fact]
@@ -73,7 +73,7 @@ public sealed class EntryLimitTests : IDisposable
     });
 
     [Fact]
-    public void Lists_that_are_changed_in_place_are_what_sets_would_be()
+    public void In_place_list_edits_match_a_set_model()
     {
         var random = new SimulationRandom(3);
         var entry = PeerEntry.Create("net", SecretKey.FromText("node").PeerId, new PeerVersion(1, 1)).AddTicket(default, new Ticket("class", new byte[9]));

@@ -122,7 +122,7 @@ public sealed class GossipDiscoveryTests
     });
 
     [Fact]
-    public void A_node_that_left_and_returns_at_once_is_welcome() => Run(async world =>
+    public void A_departed_node_can_rejoin_immediately() => Run(async world =>
     {
         var nodes = await StartNetworkAsync(world, 4);
         var key = nodes[2].Local.SecretKey;
@@ -202,7 +202,7 @@ public sealed class GossipDiscoveryTests
     });
 
     [Fact]
-    public void A_network_that_was_split_mends_over_its_bootstrap_peer() => Run(async world =>
+    public void A_partitioned_network_rejoins_through_its_bootstrap_peer() => Run(async world =>
     {
         var options = Defaults with { PurgeAfter = 60 * Second };
         var nodes = await StartNetworkAsync(world, 8, options);
@@ -228,7 +228,7 @@ public sealed class GossipDiscoveryTests
     });
 
     [Fact]
-    public void A_world_of_one_seed_replays()
+    public void The_same_seed_gives_the_same_run()
     {
         string Trace()
         {

@@ -19,7 +19,7 @@ public sealed class HostNameSearchTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void A_name_that_is_there_is_used_at_once_and_nothing_is_told() => _world.Run(async () =>
+    public void A_resolvable_name_is_used_immediately_without_a_warning() => _world.Run(async () =>
     {
         await StartOtherAsync("10.1.0.1");
         var node = await StartAsync($"{Other.PeerId}@other:{Port}");
@@ -28,7 +28,7 @@ public sealed class HostNameSearchTests : IDisposable
     });
 
     [Fact]
-    public void A_name_that_comes_after_half_an_hour_is_found_and_told_once() => _world.Run(async () =>
+    public void A_name_that_resolves_after_half_an_hour_is_found_with_one_warning() => _world.Run(async () =>
     {
         var began = _world.Scheduler.Now;
         var node = await StartAsync($"{Other.PeerId}@other:{Port}");

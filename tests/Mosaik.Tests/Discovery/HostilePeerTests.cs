@@ -18,7 +18,7 @@ public sealed class HostilePeerTests
 
     private static readonly string SyncAlpn = WireProtocol.Sync.Alpn;
 
-    private static SecretKey StrangerKey => SecretKey.FromText("stranger");
+    private static SecretKey UnknownPeerKey => SecretKey.FromText("stranger");
 
     /// <summary>Creates a signed entry dated at the current virtual time.</summary>
     private static SignedPeerEntry Fresh(DiscoveryWorld world, SecretKey key, NetworkId? network = null) =>
@@ -53,16 +53,16 @@ public sealed class HostilePeerTests
         world.Run(async () =>
         {
             var node = await world.StartAsync();
-            var peer = new RawPeer(world, StrangerKey);
+            var peer = new RawPeer(world, UnknownPeerKey);
             var bad = Fresh(world, TestEntries.Key(2)).Bytes.ToArray();
             bad[^1] ^= 1;
             var stale = TestEntries.Make(4, 5, 5, world.Id).Bytes.ToArray();
             var foreign = Fresh(world, TestEntries.Key(5), "other").Bytes.ToArray();
             var answer = await peer.ExchangeAsync(node, SyncAlpn, Snapshot(
-                Fresh(world, StrangerKey).Bytes.ToArray(), bad, stale, foreign,
+                Fresh(world, UnknownPeerKey).Bytes.ToArray(), bad, stale, foreign,
                 Fresh(world, TestEntries.Key(1)).Bytes.ToArray()));
             Assert.Equal(
-                [.. new[] { StrangerKey.PeerId, TestEntries.Key(1).PeerId }.Order()],
+                [.. new[] { UnknownPeerKey.PeerId, TestEntries.Key(1).PeerId }.Order()],
                 node.Discovery.Catalog.SignedPeers.Select(e => e.Id));
             // The response is built before the merge, so it lists only the responder.
             Assert.Equal(node.Local.Id, Assert.Single(Decode(answer)).Id);
@@ -76,15 +76,15 @@ public sealed class HostilePeerTests
         world.Run(async () =>
         {
             var node = await world.StartAsync();
-            var peer = new RawPeer(world, StrangerKey);
+            var peer = new RawPeer(world, UnknownPeerKey);
             var key = TestEntries.Key(1);
             var canonical = Fresh(world, key).Entry.Bytes.ToArray();
             // The last four bytes are the counts of tags, streams, groups and tickets; the last one is written too long.
             byte[] overlong = [.. canonical.AsSpan(..^1), 0x80, 0x00];
             byte[] signed = [.. overlong, .. key.Sign(UniqueId.Hash(overlong).AsSpan()).ToByteArray()];
             Assert.Equal(EntryFault.NotCanonical, SignedPeerEntry.TryDecode(signed, SignatureVerifier.Shared, out _));
-            await peer.ExchangeAsync(node, SyncAlpn, Snapshot(Fresh(world, StrangerKey).Bytes.ToArray(), signed));
-            Assert.Equal(StrangerKey.PeerId, Assert.Single(node.Discovery.Catalog.SignedPeers).Id);
+            await peer.ExchangeAsync(node, SyncAlpn, Snapshot(Fresh(world, UnknownPeerKey).Bytes.ToArray(), signed));
+            Assert.Equal(UnknownPeerKey.PeerId, Assert.Single(node.Discovery.Catalog.SignedPeers).Id);
         });
     }
 
@@ -96,24 +96,24 @@ public sealed class HostilePeerTests
         {
             var node = await world.StartAsync();
             await node.Discovery.FeedAsync(Fresh(world, TestEntries.Key(1)));
-            var peer = new RawPeer(world, StrangerKey);
+            var peer = new RawPeer(world, UnknownPeerKey);
             var answer = await peer.ExchangeAsync(
                 node, SyncAlpn, Snapshot(Fresh(world, TestEntries.Key(2)).Bytes.ToArray()));
             Assert.Equal(node.Local.Id, Assert.Single(Decode(answer)).Id);
             Assert.Equal(2, node.Discovery.Catalog.SignedPeersCount); // merged as usual
-            answer = await peer.ExchangeAsync(node, SyncAlpn, Snapshot(Fresh(world, StrangerKey).Bytes.ToArray()));
+            answer = await peer.ExchangeAsync(node, SyncAlpn, Snapshot(Fresh(world, UnknownPeerKey).Bytes.ToArray()));
             Assert.Equal(3, Decode(answer).Length);
         });
     }
 
     [Fact]
-    public void A_sync_is_accepted_under_the_name_of_the_book()
+    public void A_sync_is_accepted_under_the_alias_ALPN()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
         {
             var node = await world.StartAsync();
-            var peer = new RawPeer(world, StrangerKey);
+            var peer = new RawPeer(world, UnknownPeerKey);
             Assert.Single(Decode(await peer.ExchangeAsync(node, "/mosaik/catalog-sync", Snapshot())));
         });
     }
@@ -125,9 +125,9 @@ public sealed class HostilePeerTests
         world.Run(async () =>
         {
             var node = await world.StartAsync();
-            var peer = new RawPeer(world, StrangerKey);
+            var peer = new RawPeer(world, UnknownPeerKey);
             var frame = RawPeer.Frame(Snapshot(
-                Fresh(world, TestEntries.Key(1)).Bytes.ToArray(), Fresh(world, StrangerKey, "other").Bytes.ToArray()));
+                Fresh(world, TestEntries.Key(1)).Bytes.ToArray(), Fresh(world, UnknownPeerKey, "other").Bytes.ToArray()));
             var close = await peer.SendAsync(node, SyncAlpn, frame);
             Assert.Equal(CloseCode.DifferentNetwork, close.Code);
             Assert.Equal(1, node.Discovery.Catalog.Count);
@@ -135,15 +135,15 @@ public sealed class HostilePeerTests
     }
 
     [Fact]
-    public void A_responder_of_another_network_is_told_to_the_caller()
+    public void A_responder_in_another_network_is_reported_to_the_caller()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
         {
             var node = await world.StartAsync();
-            var peer = new RawPeer(world, StrangerKey);
+            var peer = new RawPeer(world, UnknownPeerKey);
             var serving = peer.AnswerAsync(SyncAlpn, Snapshot(
-                Fresh(world, StrangerKey, "other").Bytes.ToArray(), Fresh(world, TestEntries.Key(1)).Bytes.ToArray()));
+                Fresh(world, UnknownPeerKey, "other").Bytes.ToArray(), Fresh(world, TestEntries.Key(1)).Bytes.ToArray()));
             var e =
                 await Assert.ThrowsAsync<DiscoveryException>(async () => await node.SyncWithAsync(peer.Address));
             Assert.Equal(DiscoveryError.DifferentNetwork, e.Error);
@@ -158,13 +158,13 @@ public sealed class HostilePeerTests
     [InlineData("05")] // five entries claimed, none there
     [InlineData("ffffffff0f")] // four billion entries
     [InlineData("010505")] // an entry cut off
-    public void A_list_that_cannot_be_walked_closes_with_400(string payload)
+    public void A_malformed_list_closes_with_400(string payload)
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
         {
             var node = await world.StartAsync();
-            var peer = new RawPeer(world, StrangerKey);
+            var peer = new RawPeer(world, UnknownPeerKey);
             var bytes = Convert.FromHexString(payload);
             Assert.Equal(CloseCode.ProtocolViolation, (await peer.SendAsync(node, SyncAlpn, RawPeer.Frame(bytes))).Code);
             // And in the other direction.
@@ -183,7 +183,7 @@ public sealed class HostilePeerTests
         world.Run(async () =>
         {
             var node = await world.StartAsync();
-            var peer = new RawPeer(world, StrangerKey);
+            var peer = new RawPeer(world, UnknownPeerKey);
             var start = world.Scheduler.Now;
             var before = GC.GetAllocatedBytesForCurrentThread();
             var close =
@@ -240,7 +240,7 @@ public sealed class HostilePeerTests
     }
 
     [Fact]
-    public void A_snapshot_above_the_limit_is_cut_to_a_random_subset_with_the_own_entry()
+    public void An_oversized_snapshot_is_reduced_to_a_random_subset_with_the_local_entry()
     {
         SignedPeerEntry[] entries = [.. Enumerable.Range(1, 50).Select(i => TestEntries.Make(i, 5, 5)).OrderBy(e => e.Id)];
         var own = entries[17];
@@ -272,7 +272,7 @@ public sealed class HostilePeerTests
             Self = TestEntries.Key(0).PeerId,
             Options = new DiscoveryOptions(),
         };
-        Assert.True(SnapshotScan.TryScan(snapshot, state, static _ => true, StrangerKey.PeerId, 5, out var scan, out _));
+        Assert.True(SnapshotScan.TryScan(snapshot, state, static _ => true, UnknownPeerKey.PeerId, 5, out var scan, out _));
         Assert.Equal(SnapshotScan.MaxEntries, scan.Candidates.Count + scan.Refused.Count);
     }
 
@@ -288,7 +288,7 @@ public sealed class HostilePeerTests
             Self = TestEntries.Key(0).PeerId,
             Options = new DiscoveryOptions(),
         };
-        Assert.True(SnapshotScan.TryScan(snapshot, state, static _ => true, StrangerKey.PeerId, 5, out var scan, out _));
+        Assert.True(SnapshotScan.TryScan(snapshot, state, static _ => true, UnknownPeerKey.PeerId, 5, out var scan, out _));
         Assert.Equal(TestEntries.Key(2).PeerId, Assert.Single(scan.Candidates).Id);
         Assert.Equal([(TestEntries.Key(1).PeerId, UpsertResult.Invalid)], scan.Refused);
     }
@@ -305,7 +305,7 @@ public sealed class HostilePeerTests
         foreach (var mutated in Mutator.Mutate(snapshot, 120_000, seed: 21))
         {
             if (!SnapshotScan.TryScan(
-                mutated, store.State, static _ => true, StrangerKey.PeerId, 1_760_000_001_000, out var scan, out var error))
+                mutated, store.State, static _ => true, UnknownPeerKey.PeerId, 1_760_000_001_000, out var scan, out var error))
             {
                 Assert.NotNull(error.Reason);
                 Assert.InRange(error.Offset, 0, mutated.Length);

@@ -11,7 +11,7 @@ public sealed class KeepAliveCostTests
     private const long Now = 1_760_000_000_000;
 
     [Fact]
-    public void The_core_takes_a_keep_alive_in_the_same_room_whatever_the_number_of_peers()
+    public void Allocation_per_keep_alive_barely_grows_with_the_number_of_peers()
     {
         long few = AllocatedPerKeepAlive(peers: 60), many = AllocatedPerKeepAlive(peers: 4_000);
         // Only the path in a balanced tree is longer: 12 nodes instead of 6.
@@ -33,7 +33,7 @@ public sealed class KeepAliveCostTests
         Assert.False(Assert.Single(core.Effects.Changes).ContentChanged);
         Assert.Empty(core.Effects.Syncs);
         Assert.Empty(core.Effects.Joins);
-        Assert.False(core.Effects.Announce || core.Effects.Restamp);
+        Assert.False(core.Effects.Announce || core.Effects.RenewVersion);
     }
 
     private static long AllocatedPerKeepAlive(int peers)

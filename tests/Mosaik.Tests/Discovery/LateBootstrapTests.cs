@@ -47,7 +47,7 @@ public sealed class LateBootstrapTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void It_is_synced_with_after_all_if_nobody_else_tells_of_it(bool isAnnounced)
+    public void A_deferred_sync_runs_if_gossip_does_not_deliver_the_entry(bool isAnnounced)
     {
         for (ulong seed = 0; seed < 20; seed++)
         {
@@ -67,7 +67,7 @@ public sealed class LateBootstrapTests
     }
 
     [Fact]
-    public void Who_has_no_neighbor_or_was_asked_to_does_so_in_any_case()
+    public void A_sync_is_not_deferred_if_isolated_explicit_or_oversized()
     {
         for (ulong seed = 0; seed < 20; seed++)
         {
@@ -82,7 +82,7 @@ public sealed class LateBootstrapTests
     }
 
     [Fact]
-    public void One_that_was_synced_with_before_and_is_lost_is_told_everything()
+    public void A_sync_after_a_lost_connection_is_not_deferred()
     {
         for (ulong seed = 0; seed < 20; seed++)
         {

@@ -51,7 +51,7 @@ public sealed class LocalEntryTests
     }
 
     [Fact]
-    public void A_change_that_is_undone_before_the_signature_is_none()
+    public void A_change_undone_before_signing_creates_no_version()
     {
         var local = Make();
         var before = local.LastSigned;
@@ -64,7 +64,7 @@ public sealed class LocalEntryTests
     public void Versions_signed_in_one_millisecond_differ()
     {
         var local = Make();
-        PeerVersion[] versions = [.. Enumerable.Range(0, 5).Select(_ => local.Restamp(Now).Version)];
+        PeerVersion[] versions = [.. Enumerable.Range(0, 5).Select(_ => local.RenewVersion(Now).Version)];
         Assert.Equal(Enumerable.Range(1, 5).Select(i => new PeerVersion(Now, Now + i)), versions);
     }
 
@@ -72,8 +72,8 @@ public sealed class LocalEntryTests
     public void A3_versions_grow_although_the_clock_is_set_back()
     {
         var local = Make();
-        var before = local.Restamp(Now + 50_000).Version;
-        var after = local.Restamp(Now - 1_000_000).Version;
+        var before = local.RenewVersion(Now + 50_000).Version;
+        var after = local.RenewVersion(Now - 1_000_000).Version;
         Assert.True(after.IsNewerThan(before));
     }
 
@@ -102,7 +102,7 @@ public sealed class LocalEntryTests
     }
 
     [Fact]
-    public void Fix_19_a_later_version_of_ourselves_is_overtaken()
+    public void Fix_19_a_later_version_of_the_local_id_is_superseded()
     {
         var local = Make("a");
         var foreign = new PeerVersion(Now + 5000, Now + 90_000);
@@ -111,17 +111,17 @@ public sealed class LocalEntryTests
         Assert.Equal(signed.Version, local.HighWater);
         Assert.Single(signed.Entry.Tags);
         Assert.Same(signed, local.Supersede(foreign, Now + 10)); // already superseded
-        Assert.Equal(new PeerVersion(Now + 5001, Now + 12), local.Restamp(Now + 11).Version);
+        Assert.Equal(new PeerVersion(Now + 5001, Now + 12), local.RenewVersion(Now + 11).Version);
     }
 
     [Fact]
-    public void When_the_clock_is_set_the_entry_begins_anew()
+    public void A_clock_jump_starts_a_new_run()
     {
         var local = Make("a");
-        var signed = local.BeginRun(Now + 60_000);
+        var signed = local.RestartVersion(Now + 60_000);
         Assert.Equal(new PeerVersion(Now + 60_000, Now + 60_000), signed.Version);
         Assert.Single(signed.Entry.Tags);
-        var later = local.BeginRun(Now + 10);
+        var later = local.RestartVersion(Now + 10);
         Assert.Equal(new PeerVersion(Now + 60_001, Now + 10), later.Version);
         Assert.True(later.Version.IsNewerThan(signed.Version));
     }
@@ -131,11 +131,11 @@ public sealed class LocalEntryTests
     {
         var local = Make();
         var first = local.HighWater;
-        var second = local.BeginRun(Now + 60_000).Version;
-        Assert.True(local.IsOwn(first));
-        Assert.True(local.IsOwn(second));
-        Assert.False(local.IsOwn(second with { Update = second.Update + 1 })); // not signed yet
-        Assert.False(local.IsOwn(first with { Start = first.Start - 1 })); // of another process
+        var second = local.RestartVersion(Now + 60_000).Version;
+        Assert.True(local.IsOwnVersion(first));
+        Assert.True(local.IsOwnVersion(second));
+        Assert.False(local.IsOwnVersion(second with { Update = second.Update + 1 })); // not signed yet
+        Assert.False(local.IsOwnVersion(first with { Start = first.Start - 1 })); // of another process
     }
 
     [Fact]
@@ -153,7 +153,7 @@ public sealed class LocalEntryTests
     }
 
     [Fact]
-    public async Task Concurrent_changes_are_all_in_the_end()
+    public async Task No_concurrent_change_is_lost()
     {
         var local = Make();
         await Task.WhenAll(Enumerable.Range(0, 8).Select(worker => Task.Run(() =>

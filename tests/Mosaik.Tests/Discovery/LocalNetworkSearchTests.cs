@@ -47,22 +47,22 @@ public sealed class LocalNetworkSearchTests
     }
 
     [Fact]
-    public void A_search_that_cannot_begin_does_when_the_network_changes()
+    public void A_search_that_fails_to_start_is_retried_when_the_network_changes()
     {
         using var world = new DiscoveryWorld();
-        var lan = new MemoryLan(1) { IsAway = true };
+        var lan = new MemoryLan(1) { IsDown = true };
         world.Run(async () =>
         {
             var one = await StartAsync(world, lan);
             await StartAsync(world, lan);
             await world.DelayAsync(Second);
-            lan.Return();
+            lan.Restore();
             await world.UntilAsync(() => one.Discovery.Catalog.SignedPeersCount == 1, 10 * Second, "a complete catalog");
         });
     }
 
     [Fact]
-    public void An_id_that_nobody_has_is_given_up()
+    public void A_lookup_of_an_unknown_id_fails()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -84,11 +84,11 @@ public sealed class LocalNetworkSearchTests
 
         public SimulationRandom Random() => _random.Stream($"{_ports.Count}");
 
-        public bool IsAway { get; set; }
+        public bool IsDown { get; set; }
 
-        public void Return()
+        public void Restore()
         {
-            IsAway = false;
+            IsDown = false;
             _ports.ForEach(static p => p.Change());
         }
 
@@ -109,7 +109,7 @@ public sealed class LocalNetworkSearchTests
             public void Change() => _changed();
 
             public IReadOnlyList<MulticastNetwork> Join() =>
-                lan.IsAway ? throw new NetworkInformationException() : [new(1, HasIpv4: true)];
+                lan.IsDown ? throw new NetworkInformationException() : [new(1, HasIpv4: true)];
 
             public void Send(int network, bool overIpv6, ReadOnlySpan<byte> message)
             {

@@ -39,7 +39,7 @@ public sealed class MissingPeersTests
     }
 
     [Fact]
-    public void They_are_64_at_most_and_forgotten_after_an_hour()
+    public void At_most_64_missing_peers_are_kept_for_an_hour()
     {
         var missing = new MissingPeers();
         for (var i = 0; i < MissingPeers.MaxPeers; i++)
@@ -55,7 +55,7 @@ public sealed class MissingPeersTests
     }
 
     [Fact]
-    public void A_clock_that_is_set_is_noticed_and_one_that_runs_fast_is_not()
+    public void A_clock_jump_is_detected_and_drift_is_not()
     {
         var watch = new WallClockJumpDetector();
         Assert.Equal(TimeSpan.Zero, watch.Detect(new DiscoveryTime(Now, At(0))));
@@ -71,14 +71,14 @@ public sealed class MissingPeersTests
     [InlineData(1, 100)]
     [InlineData(2, 600)]
     [InlineData(3, 2000)]
-    public void Two_that_only_know_each_other_meet_again_after_a_cut(ulong seed, double cutSeconds) => Run(seed, async world =>
+    public void Two_nodes_without_bootstrap_peers_reconnect_after_a_partition(ulong seed, double partitionSeconds) => Run(seed, async world =>
     {
         Network a = await world.StartAsync(Defaults), b = await world.StartAsync(Defaults);
         await a.SyncWithAsync(b.Local.Address);
         await world.DelayAsync(60 * Second);
         world.Transports.Links.Partition([AddressOf(a)], [AddressOf(b)]);
-        await world.DelayAsync(cutSeconds * Second);
-        if (cutSeconds > 330)
+        await world.DelayAsync(partitionSeconds * Second);
+        if (partitionSeconds > 330)
             Assert.Equal(0, a.Discovery.Catalog.SignedPeersCount + b.Discovery.Catalog.SignedPeersCount);
         world.Transports.Links.Heal();
         await world.UntilAsync(
@@ -87,7 +87,7 @@ public sealed class MissingPeersTests
     });
 
     [Fact]
-    public void Who_starts_anew_and_knows_nobody_is_found() => Run(4, async world =>
+    public void A_node_restarted_without_bootstrap_peers_is_found() => Run(4, async world =>
     {
         // b is no node's bootstrap peer, and it restarts without bootstrap peers.
         var a = await world.StartAsync(Defaults);
@@ -109,7 +109,7 @@ public sealed class MissingPeersTests
     });
 
     [Fact]
-    public void Who_was_started_under_a_clock_before_its_farewell_begins_anew_when_it_is_put_right() => Run(5, async world =>
+    public void A_node_restarted_with_a_clock_before_its_departure_rejoins_once_it_is_corrected() => Run(5, async world =>
     {
         var a = await world.StartAsync(Defaults);
         var key = TestEntries.Key(7);
@@ -129,7 +129,7 @@ public sealed class MissingPeersTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Who_has_said_goodbye_is_not_looked_for(bool saysGoodbye)
+    public void A_departed_peer_is_not_retried(bool departs)
     {
         var core = new DiscoveryCore("my-app", TestEntries.Key(0).PeerId, Defaults, new SeededRandom(1), announces: true);
         var key = TestEntries.Key(1);
@@ -142,7 +142,7 @@ public sealed class MissingPeersTests
         core.OnConnectionLost(key.PeerId, Time(10));
         core.OnSyncFinished(Assert.Single(core.Effects.Syncs), SyncOutcome.Failed, Time(10));
         core.Effects.Clear();
-        if (saysGoodbye)
+        if (departs)
             core.Depart(Departure.Sign(key, new PeerVersion(Now, Now + 11), DateTimeOffset.FromUnixTimeMilliseconds(Now + 11_000)), Time(11));
         var attempts = 0;
         for (double t = 11; t < 1000; t++)
@@ -156,7 +156,7 @@ public sealed class MissingPeersTests
             }
             core.Effects.Clear();
         }
-        Assert.InRange(attempts, saysGoodbye ? 0 : 15, saysGoodbye ? 0 : 30); // 2, 4, 8, 16, 32, 60, 60 ... seconds
+        Assert.InRange(attempts, departs ? 0 : 15, departs ? 0 : 30); // 2, 4, 8, 16, 32, 60, 60 ... seconds
 
         static DiscoveryTime Time(double seconds) => new(Now + (long)(seconds * 1000), At(seconds));
     }

@@ -31,7 +31,7 @@ public sealed class NodeDiscoveryTests
     }
 
     [Fact]
-    public void Purging_happens_within_100_ms_of_the_horizon()
+    public void Purging_happens_within_100_ms_of_expiry()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -213,7 +213,7 @@ public sealed class NodeDiscoveryTests
     }
 
     [Fact]
-    public void Reading_needs_no_window()
+    public void Local_changes_are_readable_before_the_batching_window_ends()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -232,7 +232,7 @@ public sealed class NodeDiscoveryTests
     }
 
     [Fact]
-    public void The_own_entry_is_refreshed_at_the_start_and_every_interval()
+    public void The_local_entry_is_refreshed_at_startup_and_every_interval()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -254,7 +254,7 @@ public sealed class NodeDiscoveryTests
     }
 
     [Fact]
-    public void Fix_19_a_restart_with_the_clock_set_back_is_accepted_after_overtaking_itself()
+    public void Fix_19_a_restart_with_the_clock_set_back_supersedes_its_old_entry()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -279,7 +279,7 @@ public sealed class NodeDiscoveryTests
     }
 
     [Fact]
-    public void Two_processes_with_one_key_do_not_drive_each_other_up()
+    public void Two_processes_with_one_key_do_not_supersede_each_other_endlessly()
     {
         using var world = new DiscoveryWorld();
         world.Run(async () =>
@@ -379,7 +379,7 @@ public sealed class NodeDiscoveryTests
     }
 
     [Fact]
-    public void Metrics_tell_what_happened()
+    public void Metrics_count_discovery_events()
     {
         using var world = new DiscoveryWorld(seed: 77);
         var label = world.Id.ToString("S");

@@ -225,7 +225,7 @@ public sealed class PeerEntryTests
         {
             // Signature verification is skipped for speed. This tests the parsing that precedes it.
             var fault = ParsedPeerEntry.TryRead(mutated, out var parsed)
-                ? Judge(parsed)
+                ? Classify(parsed)
                 : EntryFault.Malformed;
             faults[fault] = faults.GetValueOrDefault(fault) + 1;
         }
@@ -233,7 +233,7 @@ public sealed class PeerEntryTests
         Assert.InRange(faults[EntryFault.NotCanonical], 1000, 120_000);
         Assert.InRange(faults[EntryFault.None], 1000, 120_000);
 
-        static EntryFault Judge(ParsedPeerEntry parsed)
+        static EntryFault Classify(ParsedPeerEntry parsed)
         {
             Assert.Equal(parsed.Layout.Length + Signature.Length, parsed.Bytes.Length);
             var reader = new PostcardReader(parsed.Bytes.Span[..parsed.Layout.Length], PostcardForm.Canonical);

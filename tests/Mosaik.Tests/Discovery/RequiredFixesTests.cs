@@ -32,7 +32,7 @@ public sealed class RequiredFixesTests
     });
 
     [Fact]
-    public void Fix_3_what_is_learnt_of_others_is_remembered_and_never_published_as_ours() => Run(async world =>
+    public void Fix_3_peer_addresses_are_stored_and_never_published_as_local_ones() => Run(async world =>
     {
         var node = await world.StartAsync();
         var own = node.Discovery.Me.Entry.Address;
@@ -64,7 +64,7 @@ public sealed class RequiredFixesTests
     });
 
     [Fact]
-    public void Fix_21_a_live_connection_is_sampled_instead_of_pinging_and_without_need_nobody_is() => Run(async world =>
+    public void Fix_21_rtt_is_sampled_from_a_live_connection_instead_of_a_ping() => Run(async world =>
     {
         var node = await world.StartAsync(
             DiscoveryWorld.Quiet with { RttProbe = RttProbe.Always, RttProbeInterval = 10 * Second }, gossip: _ => null);

@@ -60,7 +60,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void A_configured_peer_that_the_catalog_does_not_hold_is_looked_for_again()
+    public void A_bootstrap_peer_missing_from_the_catalog_is_retried()
     {
         Observe(1, SyncReason.Bootstrap);
         Observe(2, SyncReason.Dialled);
@@ -73,7 +73,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void Peers_learnt_second_hand_are_paced_and_named_ones_are_not()
+    public void Learned_peers_are_rate_limited_and_configured_peers_are_not()
     {
         for (var i = 0; i < 60; i++)
             Observe(i, SyncReason.Learned);
@@ -188,7 +188,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void A_configured_peer_is_synced_with_anew_when_a_connection_was_lost()
+    public void A_configured_peer_is_synced_again_after_a_lost_connection()
     {
         Observe(1, SyncReason.Bootstrap);
         Observe(2, SyncReason.Learned);
@@ -218,7 +218,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void A_peer_that_is_missed_is_looked_for_until_it_is_found()
+    public void A_missing_peer_is_retried_until_it_is_found()
     {
         Observe(1, SyncReason.Learned);
         Finish(Assert.Single(Due(0)), SyncOutcome.Succeeded, 0);
@@ -239,7 +239,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void Four_that_are_missed_are_looked_for_at_once_and_named_ones_come_first()
+    public void At_most_four_reconnects_run_concurrently_and_dialed_peers_come_first()
     {
         for (var i = 1; i <= 10; i++)
         {
@@ -361,7 +361,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void Few_slots_are_for_refreshing_and_the_others_stay_free()
+    public void Refreshes_leave_slots_free_for_other_syncs()
     {
         _table.SetRefreshInterval(TimeSpan.FromSeconds(100), TimeSpan.Zero);
         for (var i = 0; i < 20; i++)
@@ -392,7 +392,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void Few_run_at_once_with_peers_learnt_second_hand_and_large_catalogs_cost_more()
+    public void Syncs_with_learned_peers_are_limited_and_cost_more_with_a_large_catalog()
     {
         _table.CatalogSize = 32;
         for (var i = 0; i < 20; i++)
@@ -411,7 +411,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void After_three_that_brought_nobody_the_others_are_passed_over_until_somebody_is_heard_of()
+    public void After_three_empty_syncs_the_queue_is_skipped_until_a_new_peer_is_learned()
     {
         for (var i = 0; i < 10; i++)
             Observe(i, SyncReason.Learned);
@@ -436,7 +436,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void Who_began_apart_from_others_is_asked_once_more_after_two_seconds()
+    public void One_more_sync_runs_two_seconds_after_startup()
     {
         var table = new SyncTable(new SeededRandom(1), refreshAfter: null) { CatalogSize = 11 };
         for (var i = 0; i < 10; i++)
@@ -455,7 +455,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void Of_many_newcomers_a_few_are_drawn()
+    public void Only_a_sample_of_many_new_peers_is_synced()
     {
         _table.CatalogSize = 1000;
         for (var i = 0; i < 1000; i++)
@@ -477,7 +477,7 @@ public sealed class SyncTableTests
     }
 
     [Fact]
-    public void Those_that_were_not_drawn_are_synced_with_when_nobody_announces_us_any_more()
+    public void Unsampled_peers_are_synced_once_the_local_entry_is_not_gossiped()
     {
         _table.CatalogSize = 1_000_000;
         for (var i = 0; i < 10; i++)
@@ -503,7 +503,7 @@ public sealed class SyncTableTests
     [Theory]
     [InlineData(32, 0.3, 0.3)]
     [InlineData(33, 1, 3)]
-    public void The_first_newcomers_are_left_to_announcements_for_a_while(int catalogSize, double least, double most)
+    public void The_first_syncs_with_learned_peers_wait_for_announcements(int catalogSize, double least, double most)
     {
         for (ulong seed = 1; seed <= 10; seed++)
         {

@@ -15,7 +15,7 @@ public sealed class UdpDiscoveryTests
     private static double TimeFactor => double.TryParse(
         Environment.GetEnvironmentVariable("TIME_FACTOR"), CultureInfo.InvariantCulture, out var factor) ? factor : 1;
 
-    private static TimeSpan Deadline => BusyMachine.Patience;
+    private static TimeSpan Deadline => BusyMachine.Timeout;
 
     [Fact]
     public async Task Catalog_converge_with_bootstrap()

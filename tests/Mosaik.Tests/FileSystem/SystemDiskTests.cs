@@ -11,7 +11,7 @@ public sealed class SystemDiskTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void What_was_written_is_read_and_what_lies_behind_the_end_is_zero()
+    public void Written_bytes_are_read_back_and_bytes_past_the_end_are_zero()
     {
         var disk = new SystemDisk(_folder);
         using (var file = disk.CreateFile("one"))
@@ -58,7 +58,7 @@ public sealed class SystemDiskTests : IDisposable
     }
 
     [Fact]
-    public async Task A_rename_outlasts_a_program_that_looks_at_the_file()
+    public async Task A_rename_waits_for_a_program_that_has_the_file_open()
     {
         var disk = new SystemDisk(_folder);
         disk.CreateFile("new.tmp").Dispose();
@@ -121,7 +121,7 @@ public sealed class SystemDiskTests : IDisposable
     }
 
     [Fact]
-    public void A_folder_inside_is_made_and_is_no_file()
+    public void A_subdirectory_is_created_and_not_listed_as_a_file()
     {
         var disk = new SystemDisk(_folder);
         disk.Open("inner").CreateFile("deep").Dispose();
@@ -131,7 +131,7 @@ public sealed class SystemDiskTests : IDisposable
     }
 
     [Fact]
-    public void Only_the_owner_reads_what_is_kept()
+    public void Only_the_owner_can_read_stored_files()
     {
         if (OperatingSystem.IsWindows())
             return; // on Windows, a directory inherits its parent's permissions
@@ -146,7 +146,7 @@ public sealed class SystemDiskTests : IDisposable
     }
 
     [Fact]
-    public void A_flush_that_fails_says_so()
+    public void A_failed_flush_throws()
     {
         if (!OperatingSystem.IsLinux())
             return; // /dev/full exists only on Linux
@@ -158,7 +158,7 @@ public sealed class SystemDiskTests : IDisposable
     }
 
     [Fact]
-    public void One_owner_has_a_folder()
+    public void The_directory_lock_is_exclusive()
     {
         using (var first = new SystemDisk(_folder).TryLock())
         {

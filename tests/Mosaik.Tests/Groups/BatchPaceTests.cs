@@ -15,7 +15,7 @@ public sealed class BatchPaceTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void Commands_are_taken_when_nothing_is_under_way_or_after_a_millisecond()
+    public void A_batch_starts_when_none_is_in_flight_or_after_a_millisecond()
     {
         var pace = new BatchPacer();
         var at = TimeSpan.FromSeconds(5);
@@ -28,7 +28,7 @@ public sealed class BatchPaceTests : IDisposable
     }
 
     [Fact]
-    public void A_held_call_stays_and_does_not_wake_the_loop_while_a_query_passes()
+    public void A_held_command_does_not_wake_the_loop_but_a_query_does()
     {
         var wakes = 0;
         var queue = new CallQueue(10, () => wakes++);
@@ -76,10 +76,10 @@ public sealed class BatchPaceTests : IDisposable
     });
 
     [Fact]
-    public void What_is_fed_is_appended_although_nothing_is_committed() => _world.Run(async () =>
+    public void Fed_commands_are_appended_without_waiting_for_a_commit() => _world.Run(async () =>
     {
         var (nodes, groups) = await _world.ClusterAsync(3);
-        _world.Cut(nodes[..1], nodes[1..]);
+        _world.Partition(nodes[..1], nodes[1..]);
         var lost = groups[0].ExecuteAsync(GroupWorld.Increment(1)).AsTask();
         var start = _world.Now;
         for (var i = 0; i < 10; i++)
@@ -89,10 +89,10 @@ public sealed class BatchPaceTests : IDisposable
     });
 
     [Fact]
-    public void What_is_fed_is_under_way_until_it_is_committed() => _world.Run(async () =>
+    public void Fed_commands_use_queue_capacity_until_they_are_committed() => _world.Run(async () =>
     {
         var (nodes, groups) = await _world.ClusterAsync(3, _ => new GroupOptions { CommandQueueCapacity = 4 });
-        _world.Cut(nodes[..1], nodes[1..]);
+        _world.Partition(nodes[..1], nodes[1..]);
         var fed = Feed(groups[0], 10);
         await _world.DelayAsync(0.3);
         Assert.Equal([true, true, true, true, false], fed[..5].Select(t => t.IsCompletedSuccessfully));
@@ -105,7 +105,7 @@ public sealed class BatchPaceTests : IDisposable
     });
 
     [Fact]
-    public void Fed_commands_are_settled_in_order_by_commits_and_all_at_once_by_another_reign()
+    public void Fed_commands_are_released_by_their_commit_or_by_a_leader_change()
     {
         var (leader, other) = (SecretKey.FromSeed(new byte[32]).PeerId, (PeerId?)null);
         var fed = new UncommittedFeeds();

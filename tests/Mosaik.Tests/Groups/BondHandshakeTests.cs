@@ -18,7 +18,7 @@ public sealed class BondHandshakeTests
     public static TheoryData<string> Extensions => ["ext-available", "ext-majority-voter", "ext-majority-learner", "ext-strict-voter"];
 
     [Fact]
-    public void The_proof_is_that_of_the_vector()
+    public void The_proof_matches_the_vector()
     {
         var vector = Vectors["bond/proof"];
         var (key, exporter) = (GroupKey.FromSecret(vector.Text("secretText")), UniqueId.FromRaw(vector.Bytes("exporter")));
@@ -32,7 +32,7 @@ public sealed class BondHandshakeTests
     }
 
     [Fact]
-    public void Messages_without_payload_are_those_of_the_vectors()
+    public void Messages_without_payload_match_the_vectors()
     {
         Assert.Equal(Vectors["bond/ping"].Expected, BondMessage.PingFrame.Payload.ToArray());
         Assert.Equal(Vectors["bond/pong"].Expected, BondMessage.PongFrame.Payload.ToArray());
@@ -40,7 +40,7 @@ public sealed class BondHandshakeTests
     }
 
     [Theory, MemberData(nameof(Extensions))]
-    public void Extensions_are_those_of_the_vectors_in_both_directions(string name)
+    public void Extensions_encode_and_decode_as_in_the_vectors(string name)
     {
         var bytes = Vectors[$"extension/{name}"].Expected;
         var reader = new PostcardReader(bytes);
@@ -61,7 +61,7 @@ public sealed class BondHandshakeTests
     }
 
     [Theory, InlineData("bond/handshake-start", false), InlineData("extension/handshake-start-ext", true)]
-    public void Start_is_that_of_the_vector_in_both_directions(string name, bool isExtended)
+    public void Start_encodes_and_decodes_as_in_the_vector(string name, bool isExtended)
     {
         var expected = Vectors[name].Expected;
         var extension = isExtended ? Available : null;
@@ -73,7 +73,7 @@ public sealed class BondHandshakeTests
     }
 
     [Theory, InlineData("bond/handshake-end", false), InlineData("extension/handshake-end-ext", true)]
-    public void End_is_that_of_the_vector_in_both_directions(string name, bool isExtended)
+    public void End_encodes_and_decodes_as_in_the_vector(string name, bool isExtended)
     {
         var expected = Vectors[name].Expected;
         var extension = isExtended ? Available : null;
@@ -84,7 +84,7 @@ public sealed class BondHandshakeTests
     }
 
     [Fact]
-    public void Entries_come_back_as_they_were_sent()
+    public void Peer_entries_round_trip()
     {
         var entries = new[] { EntryOf("a"), EntryOf("b") };
         Assert.True(BondHandshake.TryReadEnd(BondHandshake.EncodeEnd(ProofOf55, entries, Available), out var end));
@@ -93,7 +93,7 @@ public sealed class BondHandshakeTests
     }
 
     [Fact]
-    public void A_foreign_tail_is_no_extension()
+    public void Unknown_trailing_bytes_are_not_read_as_an_extension()
     {
         var end = BondHandshake.EncodeEnd(ProofOf55, [], null);
         foreach (var tail in new byte[][] { [1, 2, 3, 4, 5, 6], "MNX1"u8.ToArray(), "MNX2aaaa"u8.ToArray() })
@@ -124,7 +124,7 @@ public sealed class BondHandshakeTests
     }
 
     [Fact]
-    public void Cut_at_any_byte_a_message_is_refused_or_shorter()
+    public void A_truncated_message_is_rejected_or_read_without_its_extension()
     {
         var bytes = BondHandshake.EncodeStart(NetworkOf33, GroupOf44, ProofOf55, [EntryOf("a")], Available);
         var plain = bytes.Length - Vectors["extension/ext-available"].Expected.Length;

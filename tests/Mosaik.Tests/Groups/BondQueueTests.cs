@@ -29,7 +29,7 @@ public sealed class BondQueueTests
     }
 
     [Fact]
-    public void Above_64_MiB_or_65_536_messages_the_bond_is_given_up()
+    public void Above_64_MiB_or_65_536_messages_the_queue_is_full()
     {
         var (queue, frame) = (new BondQueue(), FrameOf(8 * MiB));
         for (var i = 0; i < 7; i++)
@@ -44,11 +44,11 @@ public sealed class BondQueueTests
     }
 
     [Fact]
-    public void A_large_message_alone_passes() =>
+    public void An_empty_queue_accepts_the_largest_message() =>
         Assert.Equal(BondQueue.Result.Queued, new BondQueue().Add(FrameOf(BondMessage.MaxPayload), FrameKind.Message));
 
     [Fact]
-    public void A_write_takes_what_fits_in_order_and_the_first_one_in_any_case()
+    public void A_write_dequeues_the_frames_that_fit_and_at_least_one()
     {
         var queue = new BondQueue();
         int[] sizes = [100, 10, 10, 80, 10];
@@ -61,7 +61,7 @@ public sealed class BondQueueTests
     }
 
     [Fact]
-    public void A_closed_queue_takes_nothing()
+    public void A_closed_queue_rejects_frames()
     {
         var queue = new BondQueue();
         queue.Add(BondMessage.PingFrame, FrameKind.Message);
@@ -71,10 +71,10 @@ public sealed class BondQueueTests
     }
 
     /// <summary>Dequeues the batch for one write and returns its frame lengths.</summary>
-    private static int[] Take(BondQueue queue, int most)
+    private static int[] Take(BondQueue queue, int maxBytes)
     {
         var batch = new FrameBatch();
-        queue.Take(batch, most);
+        queue.Take(batch, maxBytes);
         var lengths = new List<int>();
         for (var left = batch.Join(); !left.IsEmpty; left = left[lengths[^1]..])
             lengths.Add(SharedFrame.HeaderLength + BinaryPrimitives.ReadInt32BigEndian(left.Span));

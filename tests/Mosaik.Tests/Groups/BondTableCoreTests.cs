@@ -34,7 +34,7 @@ public sealed class BondTableCoreTests
     }
 
     [Fact]
-    public void A_node_never_dials_itself_nor_anybody_twice_at_once()
+    public void A_node_never_dials_itself_or_the_same_peer_concurrently()
     {
         var table = Table(Small);
         table.SetTarget(Small, true, true, Start);
@@ -44,7 +44,7 @@ public sealed class BondTableCoreTests
     }
 
     [Fact]
-    public void Another_address_of_this_node_ends_a_back_off()
+    public void A_local_address_change_cancels_the_backoff()
     {
         var table = Table(Small);
         table.SetTarget(Large, true, true, Start);
@@ -106,7 +106,7 @@ public sealed class BondTableCoreTests
     }
 
     [Fact]
-    public void Losing_the_evidence_ends_what_is_under_way()
+    public void Removing_the_target_aborts_the_pending_dial()
     {
         var table = Table(Small);
         table.SetTarget(Large, true, true, Start);
@@ -133,7 +133,7 @@ public sealed class BondTableCoreTests
     }
 
     [Fact]
-    public void Of_two_handshakes_that_cross_the_smaller_id_keeps_its_own()
+    public void With_simultaneous_handshakes_the_dial_of_the_smaller_id_wins()
     {
         var small = Table(Small);
         var dial = Begin(small, Large);
@@ -151,7 +151,7 @@ public sealed class BondTableCoreTests
     }
 
     [Fact]
-    public void A_bond_gives_way_only_to_another_process_or_after_silence()
+    public void A_bond_is_replaced_only_by_a_new_incarnation_or_after_a_missed_heartbeat()
     {
         var (first, second) = (IncarnationOf(1), IncarnationOf(2));
         var table = Table(Small);
@@ -166,7 +166,7 @@ public sealed class BondTableCoreTests
     }
 
     [Fact]
-    public void Synchronising_with_the_peer_lets_an_inbound_handshake_in_again()
+    public void An_inbound_handshake_is_accepted_while_the_dial_waits_for_a_catalog_sync()
     {
         var table = Table(Small);
         var dial = Begin(table, Large);
@@ -194,7 +194,7 @@ public sealed class BondTableCoreTests
     /// both connections, and the local retry must recover.
     /// </summary>
     [Fact]
-    public void A_peer_that_keeps_what_finished_first_ends_with_one_bond_too()
+    public void Simultaneous_dials_with_a_Rust_peer_result_in_one_bond()
     {
         for (ulong seed = 0; seed < 200; seed++)
         {

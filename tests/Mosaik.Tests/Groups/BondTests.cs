@@ -82,7 +82,7 @@ public sealed class BondTests : IDisposable
     });
 
     [Fact]
-    public void An_entry_that_changes_during_the_handshake_is_that_of_the_bond() => _world.Run(async () =>
+    public void The_bond_uses_a_peer_entry_that_was_updated_during_the_handshake() => _world.Run(async () =>
     {
         var (node, raw) = (await _world.StartAsync(), new RawBondPeer(_world));
         var group = node.Groups.Join(GroupWorld.Key);
@@ -112,7 +112,7 @@ public sealed class BondTests : IDisposable
 
     [Theory, InlineData(new byte[0]), InlineData(new byte[] { 9 }), InlineData(new byte[] { 6, 5 })]
     [InlineData(new byte[] { 3, 1, 2 }), InlineData(new byte[] { 5 }), InlineData(new byte[] { 5, 0, 1 }), InlineData(new byte[] { 5, 7 })]
-    public void What_is_no_message_closes_the_bond_as_a_violation(byte[] message) => _world.Run(async () =>
+    public void A_malformed_message_closes_the_bond_with_a_protocol_violation(byte[] message) => _world.Run(async () =>
     {
         var (node, raw) = (await _world.StartAsync(), new RawBondPeer(_world));
         var group = node.Groups.Join(GroupWorld.Key);
@@ -125,7 +125,7 @@ public sealed class BondTests : IDisposable
     });
 
     [Fact]
-    public void A_frame_above_the_limit_is_a_violation_by_its_header() => _world.Run(async () =>
+    public void An_oversized_frame_is_rejected_at_its_header() => _world.Run(async () =>
     {
         var (node, raw) = (await _world.StartAsync(), new RawBondPeer(_world));
         var group = node.Groups.Join(GroupWorld.Key);
@@ -163,7 +163,7 @@ public sealed class BondTests : IDisposable
     });
 
     [Fact]
-    public void Entries_of_other_members_are_hints_and_a_new_bond_is_told_to_all() => _world.Run(async () =>
+    public void Members_discover_each_other_through_bond_announcements() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(3);
         var groups = nodes.Select(n => n.Groups.Join(GroupWorld.Key)).ToArray();
@@ -177,20 +177,20 @@ public sealed class BondTests : IDisposable
     });
 
     [Fact]
-    public void Who_is_named_as_a_member_and_is_none_is_dialled_once() => _world.Run(async () =>
+    public void A_peer_that_is_wrongly_announced_as_a_member_is_dialled_once() => _world.Run(async () =>
     {
         var log = new ListLogger();
-        var (node, stranger, raw) = (await _world.StartAsync(), await _world.StartAsync(log: log), new RawBondPeer(_world));
+        var (node, nonMember, raw) = (await _world.StartAsync(), await _world.StartAsync(log: log), new RawBondPeer(_world));
         var group = node.Groups.Join(GroupWorld.Key);
         await raw.IntroduceAsync(node);
         var (_, stream, _) = await raw.BondAsync(node, group.Id);
-        await stream.WriteAsync(RawPeer.Frame([BondMessage.BondFormed, .. stranger.Discovery.Me.Bytes.Span]));
+        await stream.WriteAsync(RawPeer.Frame([BondMessage.BondFormed, .. nonMember.Discovery.Me.Bytes.Span]));
         await _world.DelayAsync(10);
         Assert.Single(log.Lines, l => l.Id == 4014 && l.Text.Contains($": {CloseCode.GroupNotFound}", StringComparison.Ordinal));
     });
 
     [Fact]
-    public void A_lost_bond_is_made_again() => _world.Run(async () =>
+    public void A_lost_bond_reconnects() => _world.Run(async () =>
     {
         var (nodes, groups) = await _world.ClusterAsync(2);
         Assert.True(groups[0].Bonds.TryGet(nodes[1].Local.Id, out var bond));

@@ -6,7 +6,7 @@ namespace Mosaik.Tests.Groups;
 public sealed class BookCounterTests
 {
     [Fact]
-    public void The_machine_of_the_guide_counts()
+    public void The_documented_state_machine_counts()
     {
         using var world = new GroupWorld();
         world.Run(async () =>
@@ -22,7 +22,7 @@ public sealed class BookCounterTests
     }
 
     [Fact]
-    public void The_guide_prints_this_machine()
+    public void The_guide_contains_this_state_machine()
     {
         var source = File.ReadAllText(Repository.PathOf("tests", "Mosaik.Tests", "Groups", "BookCounter.cs"));
         var machine = source[source.IndexOf("[GenerateShape]", StringComparison.Ordinal)..];

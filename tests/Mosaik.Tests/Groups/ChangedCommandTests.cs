@@ -94,7 +94,7 @@ public sealed class ChangedCommandTests : IDisposable
         await World.UntilAsync(() => groups.All(static group => group.When.RosterComplete().IsMet), 60, "the roster is complete");
         var leader = Array.FindIndex(hosts, host => host.Node.Local.Id == groups[0].Leader);
         var others = Array.FindAll(hosts, host => host != hosts[leader]);
-        World.Cut([hosts[leader].Node], [others[0].Node, others[1].Node]);
+        World.Partition([hosts[leader].Node], [others[0].Node, others[1].Node]);
         var call = groups[leader].ExecuteOnceAsync(new NewCommand.Clear()).AsTask();
         await World.DelayAsync(30);
 
@@ -149,7 +149,7 @@ public sealed class ChangedCommandTests : IDisposable
     });
 
     [Fact]
-    public void A_claim_that_is_cut_short_is_absent()
+    public void A_truncated_layout_claim_decodes_as_null()
     {
         var layout = new PostcardDatumCodec<NewCommand>().Layout;
         var claim = new LayoutClaim(layout, LocalProgress.HasEntries, 300) { Result = layout };

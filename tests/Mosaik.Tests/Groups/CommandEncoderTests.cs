@@ -15,7 +15,7 @@ public sealed class CommandEncoderTests
 
     [Theory]
     [InlineData(1, 1, false), InlineData(5000, 40, false), InlineData(5000, 40, true), InlineData(300, 90_000, false)]
-    public void Every_command_is_what_it_was(int count, int longest, bool isRepeatable)
+    public void Encoding_preserves_every_command(int count, int longest, bool isRepeatable)
     {
         var random = new Random(count + longest);
         var commands = new byte[count][];
@@ -40,7 +40,7 @@ public sealed class CommandEncoderTests
     }
 
     [Fact]
-    public void What_was_encoded_before_a_command_that_fails_does_not_come_with_the_next_call()
+    public void A_failed_call_leaves_no_commands_for_the_next_call()
     {
         var options = new GroupOptions { MaxCommandBytes = 10 };
         byte[][] commands = [[1, 2], new byte[11]];
@@ -62,7 +62,7 @@ public sealed class CommandEncoderTests
     }
 
     [Fact]
-    public void The_memory_of_a_large_command_is_given_back_also_when_it_is_refused()
+    public void The_buffer_of_a_large_command_is_released_even_if_it_is_rejected()
     {
         var codec = new RawCodec();
         var options = new GroupOptions { MaxCommandBytes = 200_000 };

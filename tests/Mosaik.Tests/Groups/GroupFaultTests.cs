@@ -12,13 +12,13 @@ public sealed class GroupFaultTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void A_partitioned_leader_goes_on_alone_and_rewinds_after_healing() => _world.Run(async () =>
+    public void A_partitioned_leader_continues_alone_and_rolls_back_after_healing() => _world.Run(async () =>
     {
         var (nodes, groups) = await _world.ClusterAsync(3);
         await groups[0].ExecuteAsync(GroupWorld.Increment(1));
         await using var divergences = groups[0].DivergencesAsync().GetAsyncEnumerator(TestContext.Current.CancellationToken);
         var reverted = groups[0].When.Committed().Reverted();
-        _world.Cut(nodes[..1], nodes[1..]);
+        _world.Partition(nodes[..1], nodes[1..]);
         await _world.WithinAsync(groups[0].Bonds.WhenAny(b => b.Count == 0).WaitAsync(), 10);
         await groups[0].ExecuteAsync(GroupWorld.Increment(100));
         var rest = groups[1..];
@@ -37,7 +37,7 @@ public sealed class GroupFaultTests : IDisposable
     });
 
     [Fact]
-    public void A_machine_that_fails_while_it_is_built_up_again_has_told_of_what_was_taken_back() => _world.Run(async () =>
+    public void A_rollback_is_reported_even_if_the_rebuild_fails() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(3);
         await _world.DiscoverAsync(nodes);
@@ -47,7 +47,7 @@ public sealed class GroupFaultTests : IDisposable
         await groups[0].ExecuteAsync(GroupWorld.Increment(1));
         await _world.DelayAsync(10); // until the bonds count toward the size of a partition side
         await using var divergences = groups[0].DivergencesAsync().GetAsyncEnumerator(TestContext.Current.CancellationToken);
-        _world.Cut(nodes[..1], nodes[1..]);
+        _world.Partition(nodes[..1], nodes[1..]);
         await _world.UntilAsync(() => groups[0].IsLeader && groups[0].Bonds.Count == 0, 30, "a leader alone");
         await groups[0].ExecuteAsync(GroupWorld.Increment(100));
         await _world.UntilAsync(() => groups[1..].Count(g => g.IsLeader) == 1, 30, "a leader of the rest");
@@ -63,7 +63,7 @@ public sealed class GroupFaultTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void A_leader_that_leaves_is_not_missed(bool isMajority) => _world.Run(async () =>
+    public void A_leader_that_leaves_is_replaced_without_an_election_timeout(bool isMajority) => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(3);
         await _world.DiscoverAsync(nodes);
@@ -85,12 +85,12 @@ public sealed class GroupFaultTests : IDisposable
     });
 
     [Fact]
-    public void A_machine_that_cannot_be_rebuilt_stays_offline_and_says_so() => _world.Run(async () =>
+    public void A_state_machine_that_cannot_be_rebuilt_stays_offline_as_diverged() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var groups = nodes.Select(n => n.Groups.Join(GroupWorld.Key, new Rigid())).ToArray();
         foreach (var group in groups)
-            await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+            await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         await groups[0].ExecuteManyAsync([1, 2, 3]);
         await groups[1].ExecuteAsync(9);
         var begunBefore = groups[1].When.Committed().Reaches(new LogIndex(100)).WaitAsync().AsTask();
@@ -125,7 +125,7 @@ public sealed class GroupFaultTests : IDisposable
     });
 
     [Fact]
-    public void A_factory_rebuilds_what_cannot_be_reset() => _world.Run(async () =>
+    public void A_factory_rebuilds_a_state_machine_that_cannot_be_reset() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var made = 0;
@@ -135,7 +135,7 @@ public sealed class GroupFaultTests : IDisposable
             return new Rigid();
         })).ToArray();
         foreach (var group in groups)
-            await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+            await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         await groups[0].ExecuteManyAsync([1, 2, 3]);
         await groups[1].ExecuteAsync(9);
         await _world.DiscoverAsync(nodes);
@@ -153,7 +153,7 @@ public sealed class GroupFaultTests : IDisposable
         Assert.Null(observer.Leader);
         var group = GroupWorld.Join(nodes[0]);
         await _world.DiscoverAsync(nodes);
-        await _world.WithinAsync(observer.When.Online().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(observer.When.Online().WaitAsync(), GroupWorld.ElectionWait);
         var index = await group.ExecuteAsync(GroupWorld.Increment(3));
         await _world.WithinAsync(observer.When.Committed().Reaches(index).WaitAsync(), 2);
         await nodes[0].DisposeAsync();
@@ -169,13 +169,13 @@ public sealed class GroupFaultTests : IDisposable
     {
         var nodes = await _world.StartManyAsync(2);
         var group = GroupWorld.Join(nodes[0]);
-        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         var observer = GroupWorld.Join(nodes[1], new Counter { Preference = LeadershipPreference.Observer });
         await _world.DiscoverAsync(nodes);
-        await _world.WithinAsync(observer.When.Online().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(observer.When.Online().WaitAsync(), GroupWorld.ElectionWait);
         await _world.DelayAsync(10); // past the grace period of a new member
 
-        _world.Cut(nodes[..1], nodes[1..]);
+        _world.Partition(nodes[..1], nodes[1..]);
         var lost = observer.ExecuteAsync(GroupWorld.Increment(1)).AsTask();
         await _world.WithinAsync(observer.When.Offline().WaitAsync(), 2.6);
         Assert.Null(observer.Leader);
@@ -206,10 +206,10 @@ public sealed class GroupFaultTests : IDisposable
         var key = SecretKey.FromText("stable");
         var nodes = new[] { await _world.StartAsync(), await _world.StartAsync(key) };
         var g0 = GroupWorld.Join(nodes[0]);
-        await _world.WithinAsync(g0.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(g0.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         var g1 = GroupWorld.Join(nodes[1]);
         await _world.DiscoverAsync(nodes);
-        await _world.WithinAsync(g1.When.Online().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(g1.When.Online().WaitAsync(), GroupWorld.ElectionWait);
         await g0.ExecuteManyAsync([GroupWorld.Increment(1), GroupWorld.Increment(2)]);
 
         nodes[1].Abort();
@@ -223,7 +223,7 @@ public sealed class GroupFaultTests : IDisposable
     });
 
     [Fact]
-    public void A_majority_is_founded_by_all_keeps_what_it_acknowledged_and_refuses_without_quorum() => _world.Run(async () =>
+    public void Majority_bootstraps_with_all_voters_keeps_acknowledged_writes_and_requires_a_quorum() => _world.Run(async () =>
     {
         var (nodes, groups) = await MajorityAsync(3);
         foreach (var group in groups)
@@ -236,7 +236,7 @@ public sealed class GroupFaultTests : IDisposable
             Assert.Equal(5L, (await group.QueryAsync(default, Consistency.Strong)).Result);
 
         var lone = Array.IndexOf(groups, leader);
-        _world.Cut([nodes[lone]], nodes.Where((_, i) => i != lone));
+        _world.Partition([nodes[lone]], nodes.Where((_, i) => i != lone));
         await _world.WithinAsync(leader.When.Offline().WaitAsync(), 10);
         await Assert.ThrowsAsync<GroupOfflineException<CounterCommand>>(async () => await leader.ExecuteAsync(GroupWorld.Increment(1)));
         var rest = groups.Where(g => g != leader).ToArray();

@@ -20,7 +20,7 @@ public sealed class GroupHandleTests : IDisposable
         var first = GroupWorld.Join(node);
         var second = GroupWorld.Join(node);
         Assert.Equal(first.Id, second.Id);
-        await _world.WithinAsync(first.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(first.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         await first.ExecuteAsync(GroupWorld.Increment(4));
         Assert.Equal(4L, (await second.QueryAsync(default)).Result);
 
@@ -46,13 +46,13 @@ public sealed class GroupHandleTests : IDisposable
     });
 
     [Fact]
-    public void A_sync_of_its_own_takes_the_place_of_log_replay_and_an_unknown_one_is_refused() => _world.Run(async () =>
+    public void A_custom_sync_scheme_replaces_log_replay_and_an_unknown_one_is_rejected() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var replay = GroupWorld.Join(node);
         var group = node.Groups.Join(GroupWorld.Key, new Synced(new OwnSync()));
         Assert.NotEqual(replay.Id, group.Id);
-        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         Assert.Equal(1UL, (await group.ExecuteAsync(4)).Value);
         Assert.Throws<MosaikConfigurationException>(() => node.Groups.Join(GroupWorld.Key, new Synced(new UnknownSync())));
     });
@@ -70,7 +70,7 @@ public sealed class GroupHandleTests : IDisposable
     });
 
     [Fact]
-    public void Leaving_fails_what_waits_and_the_others_see_it_at_once() => _world.Run(async () =>
+    public void Leaving_fails_pending_waits_and_notifies_the_other_members() => _world.Run(async () =>
     {
         var (nodes, groups) = await _world.ClusterAsync(2);
         var conditions = new[]
@@ -94,11 +94,11 @@ public sealed class GroupHandleTests : IDisposable
     });
 
     [Fact]
-    public void A_failing_machine_ends_its_group_only() => _world.Run(async () =>
+    public void A_failing_state_machine_terminates_only_its_group() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var (group, other) = (node.Groups.Join(GroupWorld.Key, new Failing()), GroupWorld.Join(node));
-        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         var error = await Assert.ThrowsAsync<GroupTerminatedException>(async () => await group.ExecuteAsync(1));
         Assert.IsType<InvalidOperationException>(error.InnerException);
         Assert.Equal(GroupState.Terminated, group.State);
@@ -107,7 +107,7 @@ public sealed class GroupHandleTests : IDisposable
         Assert.NotSame(late, await Assert.ThrowsAsync<GroupTerminatedException>(async () => await group.FeedAsync(1)));
         await Assert.ThrowsAsync<GroupTerminatedException>(async () => await group.QueryAsync(default));
         Assert.DoesNotContain(group.Id, node.Discovery.Me.Entry.Groups);
-        await _world.WithinAsync(other.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(other.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         await other.ExecuteAsync(GroupWorld.Increment(1));
         await group.DisposeAsync();
     });
@@ -119,7 +119,7 @@ public sealed class GroupHandleTests : IDisposable
         var groups = new[] { nodes[0].Groups.Join(GroupWorld.Key, new Failing()), nodes[1].Groups.Join(GroupWorld.Key, new Failing()) };
         await _world.DiscoverAsync(nodes);
         foreach (var group in groups)
-            await _world.WithinAsync(group.When.Online().WaitAsync(), GroupWorld.T);
+            await _world.WithinAsync(group.When.Online().WaitAsync(), GroupWorld.ElectionWait);
         var leader = groups.Single(g => g.IsLeader);
         var follower = groups.Single(g => !g.IsLeader);
         await Assert.ThrowsAsync<NotSupportedException>(async () => await leader.QueryAsync(default));
@@ -142,7 +142,7 @@ public sealed class GroupHandleTests : IDisposable
         Assert.Contains("wait for When.Online()", error.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<GroupQueryOfflineException<Unit>>(async () => await group.QueryAsync(default, Consistency.Strong));
         Assert.Equal(0L, (await group.QueryAsync(default)).Result);
-        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         Assert.Equal(1UL, (await group.ExecuteManyAsync(error.Commands)).End.Value);
     });
 
@@ -151,7 +151,7 @@ public sealed class GroupHandleTests : IDisposable
     {
         var node = await _world.StartAsync();
         var group = node.Groups.Join(GroupWorld.Key, new Texts(), new GroupOptions { MaxCommandBytes = 10 });
-        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         var tooLarge = Assert.Throws<DatumTooLargeException>(() => { _ = group.ExecuteAsync("0123456789"); });
         Assert.Equal((11, 10), (tooLarge.Size, tooLarge.Limit));
         Assert.Throws<DatumEncodingException>(() => { _ = group.FeedAsync("\ud800"); });
@@ -162,7 +162,7 @@ public sealed class GroupHandleTests : IDisposable
     });
 
     [Fact]
-    public void Cancelling_stops_the_observation_and_not_the_command() => _world.Run(async () =>
+    public void Cancellation_stops_the_wait_but_not_the_command() => _world.Run(async () =>
     {
         var (_, groups) = await _world.ClusterAsync(2);
         using var source = new CancellationTokenSource();
@@ -186,7 +186,7 @@ public sealed class GroupHandleTests : IDisposable
     });
 
     [Fact]
-    public void A_network_that_stops_ends_its_groups_without_a_cause() => _world.Run(async () =>
+    public void Stopping_the_node_terminates_its_groups_without_an_error() => _world.Run(async () =>
     {
         var (nodes, groups) = await _world.ClusterAsync(2);
         await nodes[1].DisposeAsync();

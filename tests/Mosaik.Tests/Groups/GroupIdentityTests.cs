@@ -28,7 +28,7 @@ public sealed class GroupIdentityTests
         Assert.Equal(GroupKey.FromSecret(UniqueId.From("v1")), GroupKey.FromValidator(new Validator("v1")));
 
     [Theory, InlineData("identity/consensus-default"), InlineData("identity/consensus-250-50-4")]
-    public void The_consensus_digest_is_that_of_the_vector(string name)
+    public void The_consensus_digest_matches_the_vector(string name)
     {
         var vector = Vectors[name];
         var options = new ConsensusOptions
@@ -41,7 +41,7 @@ public sealed class GroupIdentityTests
     }
 
     [Fact]
-    public void Signatures_of_log_replay_are_those_of_the_vectors()
+    public void Log_replay_signatures_match_the_vectors()
     {
         Assert.Equal(Vectors["identity/noop-signature"].Expected, NoOpSignature.ToByteArray());
         Assert.Equal(Vectors["identity/logreplay-noop"].Expected, new LogReplaySync(typeof(RustNoOp)).Signature.ToByteArray());
@@ -50,7 +50,7 @@ public sealed class GroupIdentityTests
     }
 
     [Fact]
-    public void Ids_are_those_of_the_vectors()
+    public void Ids_match_the_vectors()
     {
         Assert.Equal(Vectors["identity/groupid-noop"].Expected, NoOpId().ToByteArray());
         Assert.Equal(Vectors["identity/groupid-noop-validator"].Expected, NoOpId(validators: [new Validator("v1")]).ToByteArray());
@@ -60,7 +60,7 @@ public sealed class GroupIdentityTests
     }
 
     [Fact]
-    public void Profiles_change_the_id_as_the_vectors_say()
+    public void Safety_modes_change_the_id_as_in_the_vectors()
     {
         var strict = Safety.Strict(PeerIdOf(0x33), PeerIdOf(0x11), PeerIdOf(0x22));
         var majority = Safety.Majority(3);
@@ -87,7 +87,7 @@ public sealed class GroupIdentityTests
     }
 
     [Fact]
-    public void Options_that_name_the_default_safety_equal_those_that_name_none()
+    public void Options_with_an_explicit_default_safety_equal_the_defaults()
     {
         var (group, collection) = (new GroupOptions(), new Mosaik.Collections.CollectionOptions());
         Assert.Single(new HashSet<GroupOptions> { group, group with { Safety = Safety.Available } });
@@ -122,7 +122,7 @@ public sealed class GroupIdentityTests
     };
 
     [Theory, MemberData(nameof(Invalid))]
-    public void A_value_that_cannot_work_is_named(string property, GroupOptions options) =>
+    public void Validation_names_the_invalid_property(string property, GroupOptions options) =>
         Assert.Equal(property, Assert.Throws<MosaikConfigurationException>(options.Validate).Property);
 
     [Fact]

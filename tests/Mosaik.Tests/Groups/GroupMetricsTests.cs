@@ -16,7 +16,7 @@ public sealed class GroupMetricsTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void Instruments_tell_what_happens() => _world.Run(async () =>
+    public void Metrics_track_groups_bonds_elections_and_commits() => _world.Run(async () =>
     {
         using var listener = new MeterListener
         {
@@ -53,12 +53,12 @@ public sealed class GroupMetricsTests : IDisposable
     });
 
     [Fact]
-    public void A_person_reads_what_matters() => _world.Run(async () =>
+    public void Lifecycle_events_are_logged() => _world.Run(async () =>
     {
         var log = new ListLogger();
         var node = await _world.StartAsync(log: log);
         var group = GroupWorld.Join(node);
-        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         var again = GroupWorld.Join(node, options: new GroupOptions { MaxBatchCommands = 7 });
         await group.DisposeAsync();
         await again.DisposeAsync();

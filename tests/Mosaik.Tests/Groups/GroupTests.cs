@@ -16,7 +16,7 @@ public sealed class GroupTests : IDisposable
         await using var group = GroupWorld.Join(node);
         Assert.False(group.IsLeader);
         Assert.Null(group.Leader);
-        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         Assert.Equal(node.Local.Id, group.Leader);
         Assert.Equal(1UL, (await group.ExecuteAsync(GroupWorld.Increment(7))).Value);
         var range = await group.ExecuteManyAsync([GroupWorld.Increment(3), GroupWorld.Decrement(1)]);
@@ -43,7 +43,7 @@ public sealed class GroupTests : IDisposable
     });
 
     [Fact]
-    public void A_world_repeats_itself_step_by_step()
+    public void The_simulation_is_deterministic()
     {
         var first = Trace(seed: 5);
         Assert.Equal(first, Trace(seed: 5));
@@ -51,7 +51,7 @@ public sealed class GroupTests : IDisposable
     }
 
     [Fact]
-    public void Nothing_is_left_behind()
+    public void Shutdown_leaks_no_timers_or_connections()
     {
         using var world = new GroupWorld(seed: 3);
         var before = world.Discovery.Scheduler.PendingTimers;

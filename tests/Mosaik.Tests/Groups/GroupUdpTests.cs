@@ -7,9 +7,9 @@ namespace Mosaik.Tests.Groups;
 /// <summary>Groups on real QUIC over UDP and the real clock: bonds, calls, a change of leader, catching up.</summary>
 public sealed class GroupUdpTests
 {
-    private static readonly TimeSpan Limit = BusyMachine.Patience;
+    private static readonly TimeSpan Limit = BusyMachine.Timeout;
 
-    private static readonly GroupOptions Quick = new()
+    private static readonly GroupOptions ShortTimeouts = new()
     {
         Consensus = new ConsensusOptions
         {
@@ -22,7 +22,7 @@ public sealed class GroupUdpTests
     };
 
     /// <summary>Timeouts that are long enough that a slow host is not mistaken for a leader failure.</summary>
-    private static readonly GroupOptions Patient = Quick with { Consensus = Quick.Consensus.Deprioritized(8) };
+    private static readonly GroupOptions LongTimeouts = ShortTimeouts with { Consensus = ShortTimeouts.Consensus.Deprioritized(8) };
 
     [Fact]
     public async Task Members_replicate_elect_another_leader_and_catch_up()
@@ -33,12 +33,12 @@ public sealed class GroupUdpTests
         {
             for (var i = 0; i < 3; i++)
                 nodes.Add(await StartAsync());
-            groups.Add(GroupWorld.Join(nodes[0], options: Quick));
+            groups.Add(GroupWorld.Join(nodes[0], options: ShortTimeouts));
             await Within(groups[0].When.IsLeader().WaitAsync(), "the first leader");
             await groups[0].ExecuteManyAsync(Enumerable.Range(1, 50).Select(i => GroupWorld.Increment((uint)i)));
             foreach (var node in nodes[1..])
             {
-                groups.Add(GroupWorld.Join(node, options: Patient));
+                groups.Add(GroupWorld.Join(node, options: LongTimeouts));
                 await node.SyncWithAsync(nodes[0].Local.Address);
             }
 

@@ -15,7 +15,7 @@ internal sealed class GroupWorld : IDisposable
     public static readonly GroupKey Key = GroupKey.FromSecret("group1secret");
 
     /// <summary>2 × (BootstrapDelay + ElectionTimeout + jitter).</summary>
-    public static readonly TimeSpan T = TimeSpan.FromSeconds(11);
+    public static readonly TimeSpan ElectionWait = TimeSpan.FromSeconds(11);
 
     private readonly DiscoveryWorld _world;
 
@@ -56,7 +56,7 @@ internal sealed class GroupWorld : IDisposable
 
     /// <summary>Nodes that know each other and are online in one counter group, the first one leading.</summary>
     public Task<(Network[] Nodes, CounterGroup[] Groups)> ClusterAsync(int count, Func<int, GroupOptions>? options = null) =>
-        new VirtualGroupStage(this).ClusterAsync(count, options);
+        new VirtualGroupEnvironment(this).ClusterAsync(count, options);
 
     public Task DelayAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
 
@@ -76,6 +76,6 @@ internal sealed class GroupWorld : IDisposable
     public static IPAddress HostOf(Network node) => node.Local.Endpoint.LocalAddresses[0].Address;
 
     /// <summary>Partitions the network between two sets of nodes.</summary>
-    public void Cut(IEnumerable<Network> some, IEnumerable<Network> others) =>
+    public void Partition(IEnumerable<Network> some, IEnumerable<Network> others) =>
         Transports.Links.Partition([.. some.Select(HostOf)], [.. others.Select(HostOf)]);
 }

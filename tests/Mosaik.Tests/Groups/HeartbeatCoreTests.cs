@@ -19,21 +19,21 @@ public sealed class HeartbeatCoreTests
     }
 
     [Fact]
-    public void What_waits_to_be_sent_takes_the_place_of_a_ping() =>
+    public void Queued_data_replaces_a_ping() =>
         Assert.Equal(HeartbeatCore.Action.None, Core().Tick(Start, Start, Start, isIdle: false));
 
     [Fact]
-    public void So_do_the_heartbeats_of_a_leader_as_long_as_they_come_and_are_answered()
+    public void Raft_heartbeats_replace_pings_while_they_arrive_and_are_answered()
     {
         var (answered, unanswered) = (Core(), Core());
-        var heard = Start + TimeSpan.FromSeconds(1);
-        Assert.Equal(HeartbeatCore.Action.None, answered.Tick(heard + TimeSpan.FromMilliseconds(499), heard, heard, isIdle: true, hasRaftTraffic: true));
-        Assert.Equal(HeartbeatCore.Action.Ping, answered.Tick(answered.NextTick, heard, heard, isIdle: true, hasRaftTraffic: true));
-        Assert.Equal(HeartbeatCore.Action.Ping, unanswered.Tick(heard, heard, Start, isIdle: true, hasRaftTraffic: true));
+        var receivedAt = Start + TimeSpan.FromSeconds(1);
+        Assert.Equal(HeartbeatCore.Action.None, answered.Tick(receivedAt + TimeSpan.FromMilliseconds(499), receivedAt, receivedAt, isIdle: true, hasRaftTraffic: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, answered.Tick(answered.NextTick, receivedAt, receivedAt, isIdle: true, hasRaftTraffic: true));
+        Assert.Equal(HeartbeatCore.Action.Ping, unanswered.Tick(receivedAt, receivedAt, Start, isIdle: true, hasRaftTraffic: true));
     }
 
     [Fact]
-    public void A_silent_peer_is_given_up_after_3_9_to_5_5_seconds()
+    public void A_silent_peer_times_out_after_3_9_to_5_5_seconds()
     {
         for (ulong seed = 0; seed < 100; seed++)
         {
@@ -46,25 +46,25 @@ public sealed class HeartbeatCoreTests
     }
 
     [Fact]
-    public void Every_receipt_starts_over()
+    public void Received_data_resets_the_missed_count()
     {
         var core = Core(new ConsensusOptions { HeartbeatJitter = TimeSpan.Zero });
-        var (now, heard) = (Start, Start);
+        var (now, receivedAt) = (Start, Start);
         for (var i = 0; i < 9; i++)
         {
-            core.Tick(now, heard, now, isIdle: true);
+            core.Tick(now, receivedAt, now, isIdle: true);
             now = core.NextTick;
         }
 
         Assert.True(core.Missed > 0);
-        heard = now;
-        Assert.Equal(HeartbeatCore.Action.None, core.Tick(now, heard, now, isIdle: true));
+        receivedAt = now;
+        Assert.Equal(HeartbeatCore.Action.None, core.Tick(now, receivedAt, now, isIdle: true));
         Assert.Equal(0u, core.Missed);
-        Assert.Equal(heard + TimeSpan.FromMilliseconds(500), core.NextTick);
+        Assert.Equal(receivedAt + TimeSpan.FromMilliseconds(500), core.NextTick);
     }
 
     [Fact]
-    public void A_late_tick_does_not_make_others_follow_at_once()
+    public void A_late_tick_does_not_cause_a_burst_of_ticks()
     {
         var core = Core(new ConsensusOptions { HeartbeatJitter = TimeSpan.Zero });
         core.Tick(Start, Start, Start, isIdle: true);
@@ -79,7 +79,7 @@ public sealed class HeartbeatCoreTests
     /// While a large message arrives, the receiver has nothing to respond to. It must still send pings, or the sender would time out.
     /// </summary>
     [Fact]
-    public void Who_only_receives_pings_once_per_interval()
+    public void A_member_that_only_receives_pings_once_per_interval()
     {
         var core = Core();
         var sent = Start;

@@ -12,7 +12,7 @@ public sealed class MachineReuseTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void One_that_can_be_reset_begins_anew() => _world.Run(async () =>
+    public void A_resettable_state_machine_is_reset() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         await _world.DiscoverAsync(nodes);
@@ -30,7 +30,7 @@ public sealed class MachineReuseTests : IDisposable
     });
 
     [Fact]
-    public void Another_one_is_refused_with_the_reason() => _world.Run(async () =>
+    public void A_state_machine_without_reset_is_rejected_with_advice() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var machine = new Sum();
@@ -46,7 +46,7 @@ public sealed class MachineReuseTests : IDisposable
     });
 
     [Fact]
-    public void One_that_is_still_in_use_is_refused_even_if_it_can_be_reset() => _world.Run(async () =>
+    public void A_state_machine_in_use_is_rejected_even_if_it_is_resettable() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var machine = new Counter();
@@ -58,7 +58,7 @@ public sealed class MachineReuseTests : IDisposable
     });
 
     [Fact]
-    public void One_that_no_command_has_reached_is_as_good_as_new() => _world.Run(async () =>
+    public void A_state_machine_that_applied_no_command_can_be_reused() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var machine = new Sum();

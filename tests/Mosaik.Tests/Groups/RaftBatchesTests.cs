@@ -9,7 +9,7 @@ public sealed class RaftBatchesTests
     private readonly RaftBatches _batches = new();
 
     [Fact]
-    public void A_batch_that_is_held_back_keeps_what_was_true_then()
+    public void A_deferred_batch_keeps_its_own_status_and_events()
     {
         _batches.Current.Events.Add(new RaftEvent.ElectionStarted(Term.One));
         var held = _batches.Complete(new RaftStatus { Term = Term.One });
@@ -21,7 +21,7 @@ public sealed class RaftBatchesTests
     }
 
     [Fact]
-    public void Batches_come_back_empty_and_are_filled_again()
+    public void Returned_batches_are_cleared_and_reused()
     {
         _batches.Current.Events.Add(new RaftEvent.ElectionStarted(Term.One));
         var first = _batches.Complete(default);

@@ -18,14 +18,14 @@ namespace Mosaik.Tests.Groups;
 /// <summary>The bonds between two nodes share one connection as streams. Also covers peers that need one connection per bond.</summary>
 public sealed class SharedConnectionTests : IDisposable
 {
-    private const int NoRoom = 4029;
+    private const int ConnectionLimitEvent = 4029;
 
     private readonly GroupWorld _world = new();
 
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void All_groups_of_two_nodes_meet_over_one_connection() => _world.Run(async () =>
+    public void All_groups_of_two_nodes_share_one_connection() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var (ours, theirs) = (Join(nodes[0], 700), Join(nodes[1], 700));
@@ -44,7 +44,7 @@ public sealed class SharedConnectionTests : IDisposable
     });
 
     [Fact]
-    public void A_bond_ends_with_its_own_code_and_the_connection_with_its_last_bond() => _world.Run(async () =>
+    public void A_bond_closes_independently_and_the_connection_closes_with_its_last_bond() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var (ours, theirs) = await BondAsync(nodes, 2);
@@ -66,18 +66,18 @@ public sealed class SharedConnectionTests : IDisposable
         var nodes = await _world.StartManyAsync(2);
         var (ours, _) = await BondAsync(nodes, 3);
         var connection = SharedOf(ours[0]).Connection;
-        _world.Cut(nodes[..1], nodes[1..]);
+        _world.Partition(nodes[..1], nodes[1..]);
         await _world.WithinAsync(connection.WaitClosedAsync(), 6);
         _world.Transports.Links.Heal();
         await _world.UntilAsync(() => ours.All(static g => g.Bonds.Count == 1), 3, "the bonds are made anew");
     });
 
     [Fact]
-    public void Of_two_connections_that_were_dialled_at_once_one_stays() => _world.Run(async () =>
+    public void Simultaneous_dials_leave_one_connection() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
-        var way = TimeSpan.FromMilliseconds(200);
-        _world.Transports.Links.Default = new LinkConditions { MinLatency = way, MaxLatency = way };
+        var latency = TimeSpan.FromMilliseconds(200);
+        _world.Transports.Links.Default = new LinkConditions { MinLatency = latency, MaxLatency = latency };
         var (ours, theirs) = (Join(nodes[0], 20), Join(nodes[1], 20));
         HashSet<SharedConnection> dialled = [];
         foreach (var node in nodes)
@@ -124,9 +124,9 @@ public sealed class SharedConnectionTests : IDisposable
     });
 
     [Fact]
-    public void Who_is_refused_for_lack_of_room_says_so_and_does_not_lead_alone() => _world.Run(async () =>
+    public void A_member_rejected_at_the_connection_limit_logs_it_and_does_not_lead_alone() => _world.Run(async () =>
     {
-        const int Count = 520, Room = 512;
+        const int Count = 520, ConnectionLimit = 512;
         var log = new ListLogger();
         Network[] nodes =
         [
@@ -137,9 +137,9 @@ public sealed class SharedConnectionTests : IDisposable
         await _world.DiscoverAsync(nodes);
         await _world.DelayAsync(8);
         var alone = Enumerable.Range(0, Count).Where(i => ours[i].Bonds.Count == 0).ToArray();
-        Assert.Equal(Count - Room, alone.Length);
+        Assert.Equal(Count - ConnectionLimit, alone.Length);
         Assert.DoesNotContain(alone, i => ours[i].IsLeader || theirs[i].IsLeader);
-        Assert.All(alone, i => Assert.Single(log.Lines, l => l.Id == NoRoom && l.Text.Contains($"{ours[i].Id:S}", StringComparison.Ordinal)));
+        Assert.All(alone, i => Assert.Single(log.Lines, l => l.Id == ConnectionLimitEvent && l.Text.Contains($"{ours[i].Id:S}", StringComparison.Ordinal)));
 
         // A peer that has left no longer blocks the election.
         foreach (var group in theirs)
@@ -150,25 +150,25 @@ public sealed class SharedConnectionTests : IDisposable
 
     /// <summary>Uses more streams than QUIC initially allows, with real flow control. Set <c>MOSAIK_GROUPS=2000</c> for more groups.</summary>
     [Fact]
-    public async Task A_link_that_is_not_read_holds_up_no_other_on_real_QUIC()
+    public async Task A_stalled_bond_does_not_block_others_on_real_QUIC()
     {
         var options = new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
         var network = NetworkId.From(Guid.NewGuid().ToString());
         await using var one = await Network.StartAsync(network, options);
         await using var other = await Network.StartAsync(network, options);
-        var patient = new GroupOptions
+        var longTimeouts = new GroupOptions
         {
             Consensus = new() { HeartbeatInterval = TimeSpan.FromSeconds(30), ElectionTimeout = TimeSpan.FromMinutes(5) },
             VoterReplacementDelay = TimeSpan.FromMinutes(5),
         };
         var count = int.Parse(Environment.GetEnvironmentVariable("MOSAIK_GROUPS") ?? "150", CultureInfo.InvariantCulture);
-        var (ours, theirs) = (Join(one, count, patient), Join(other, count, patient));
+        var (ours, theirs) = (Join(one, count, longTimeouts), Join(other, count, longTimeouts));
         await one.SyncWithAsync(other.Local.Address);
-        await Task.WhenAll(ours.Concat(theirs).Select(static g => g.Bonds.WhenAny(static b => b.Count == 1).WaitAsync().AsTask())).WaitAsync(BusyMachine.Patience);
+        await Task.WhenAll(ours.Concat(theirs).Select(static g => g.Bonds.WhenAny(static b => b.Count == 1).WaitAsync().AsTask())).WaitAsync(BusyMachine.Timeout);
 
         // Block one group's loop until its inbox and its stream are full.
         using var stall = new ManualResetEventSlim();
-        await other.Groups.Find(theirs[0].Id)!.Loop.PostAsync(() => stall.Wait(BusyMachine.Patience)); // the node has joined the group
+        await other.Groups.Find(theirs[0].Id)!.Loop.PostAsync(() => stall.Wait(BusyMachine.Timeout)); // the node has joined the group
         var stalled = ours[0].Bonds.Single().Connection;
         var frame = BondMessage.OfEntry(BondMessage.Raft, new byte[4000]);
         for (var i = 0; i < 12_000; i++)
@@ -177,10 +177,10 @@ public sealed class SharedConnectionTests : IDisposable
         {
             var far = theirs[i].Bonds.Single();
             await ours[i].Bonds.Single().CloseAsync(new CloseCode(4711));
-            Assert.Equal(new CloseCode(4711), await far.Terminated.WaitAsync(BusyMachine.Patience));
+            Assert.Equal(new CloseCode(4711), await far.Terminated.WaitAsync(BusyMachine.Timeout));
         }
 
-        await Task.WhenAll(ours.Select(static g => g.Bonds.WhenAny(static b => b.Count == 1).WaitAsync().AsTask())).WaitAsync(BusyMachine.Patience);
+        await Task.WhenAll(ours.Select(static g => g.Bonds.WhenAny(static b => b.Count == 1).WaitAsync().AsTask())).WaitAsync(BusyMachine.Timeout);
         Assert.False(stalled.IsIdle || stalled.Handle.IsTerminated);
         stall.Set();
     }

@@ -17,7 +17,7 @@ public sealed class SnapshotGroupTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void A_late_member_gets_the_state_and_the_log_stays_short(bool isMajority) => _world.Run(async () =>
+    public void A_joining_member_gets_a_snapshot_and_the_log_stays_short(bool isMajority) => _world.Run(async () =>
     {
         var log = new InMemoryLogStore();
         var nodes = await _world.StartManyAsync(4);
@@ -38,13 +38,13 @@ public sealed class SnapshotGroupTests : IDisposable
     });
 
     [Fact]
-    public void A_machine_that_cannot_save_itself_says_why_and_harms_nobody() => _world.Run(async () =>
+    public void A_failed_snapshot_is_logged_and_the_group_continues() => _world.Run(async () =>
     {
         var log = new ListLogger();
         var nodes = new[] { await _world.StartAsync(log: log), await _world.StartAsync() };
         await _world.DiscoverAsync(nodes);
         var first = nodes[0].Groups.Join(Key, new Notes { IsBroken = true });
-        await _world.WithinAsync(first.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(first.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         await first.ExecuteManyAsync(Enumerable.Range(0, 100).Select(k => $"{k}"));
         var second = nodes[1].Groups.Join(Key, new Notes());
         await _world.UntilAsync(() => log.Lines.Exists(l => l.Id == 4045), 20, "the warning");
@@ -53,12 +53,12 @@ public sealed class SnapshotGroupTests : IDisposable
     });
 
     [Fact]
-    public void Who_began_apart_is_told_what_is_lost_although_the_others_are_further() => _world.Run(async () =>
+    public void A_separately_bootstrapped_member_reports_lost_commands_when_it_adopts_a_longer_log() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var (few, many) = (nodes[0].Groups.Join(Key, new Notes()), nodes[1].Groups.Join(Key, new Notes()));
-        await _world.WithinAsync(few.When.IsLeader().WaitAsync(), GroupWorld.T);
-        await _world.WithinAsync(many.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(few.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
+        await _world.WithinAsync(many.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         await few.ExecuteManyAsync(["lost", "lost, too"]);
         await many.ExecuteManyAsync(Enumerable.Range(0, 10).Select(i => $"{i}"));
         await using var divergences = few.DivergencesAsync().GetAsyncEnumerator(TestContext.Current.CancellationToken);
@@ -71,7 +71,7 @@ public sealed class SnapshotGroupTests : IDisposable
     });
 
     [Fact]
-    public void Snapshots_need_a_machine_that_has_them() => _world.Run(async () =>
+    public void SnapshotSync_requires_ISnapshotable() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var error = Assert.Throws<MosaikConfigurationException>(() => node.Groups.Join(Key, new Forgetful()));

@@ -31,16 +31,16 @@ public sealed class StepDownTests : IDisposable
     });
 
     [Fact]
-    public void A_leader_from_whom_nobody_takes_over_goes_on() => _world.Run(async () =>
+    public void A_leader_without_a_successor_stays_leader() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         await _world.DiscoverAsync(nodes);
         var leader = GroupWorld.Join(nodes[0]);
-        await _world.WithinAsync(leader.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(leader.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         Assert.False(await leader.StepDownAsync());
 
         var observer = GroupWorld.Join(nodes[1], new Counter { Preference = LeadershipPreference.Observer });
-        await _world.WithinAsync(observer.When.Online().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(observer.When.Online().WaitAsync(), GroupWorld.ElectionWait);
         Assert.True(await observer.StepDownAsync());
         Assert.False(await leader.StepDownAsync());
         await _world.WithinAsync(leader.ExecuteAsync(GroupWorld.Increment(1)), 0.1);

@@ -56,15 +56,15 @@ public sealed class JobTableTests
     public void An_evicted_session_cannot_repeat_a_command_but_can_send_a_new_one()
     {
         var (sessions, loaded) = (new SessionTable(capacity: 40), new SessionTable(capacity: 40));
-        var first = sessions.Stamp(100, 1);
+        var first = sessions.CreateCommandNumber(100, 1);
         sessions.Record(first, [1]);
         for (var session = 0UL; session < 40; session++)
-            sessions.Record(sessions.Stamp(session, 1), [2]);
+            sessions.Record(sessions.CreateCommandNumber(session, 1), [2]);
 
         Assert.Equal(2, loaded.Load([.. sessions.Save(), new byte[1]]));
         Assert.False(loaded.IsNew(first));
         Assert.Null(loaded.ReplyTo(first));
-        Assert.True(loaded.IsNew(loaded.Stamp(100, 2)));
+        Assert.True(loaded.IsNew(loaded.CreateCommandNumber(100, 2)));
         Assert.Equal([2], loaded.ReplyTo(new(39, 1, 0)));
     }
 

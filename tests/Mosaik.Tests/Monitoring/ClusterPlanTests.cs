@@ -13,7 +13,7 @@ public sealed class ClusterPlanTests
     private static readonly GroupHistory Blue = new(UniqueId.From("blue"), UniqueId.From("blue"), 1, 1), Green = new(UniqueId.From("green"), UniqueId.From("green"), 2, 2);
     private static readonly GroupHistory Recovered = new(UniqueId.From("recovered"), UniqueId.From("blue"), 1, 3) { Superseded = [UniqueId.From("blue")] };
     private static readonly MemberReport A = Member("a", 2, 9), B = Member("b", 3, 5), C = Member("c", 3, 6);
-    private static readonly MemberReport Fenced = B with { History = Green, Rival = Blue.Id, Flags = Voter | MemberReportFlags.IsFenced };
+    private static readonly MemberReport Fenced = B with { History = Green, ConflictingHistory = Blue.Id, Flags = Voter | MemberReportFlags.IsFenced };
 
     [Fact]
     public void The_survivor_has_the_highest_term_then_the_longest_log_then_a_disk()
@@ -36,10 +36,10 @@ public sealed class ClusterPlanTests
     public void A_quorum_that_a_member_or_the_operator_reaches_prevents_a_recovery()
     {
         Assert.Equal(RecoveryVerdict.HasQuorum, RecoveryPlan.Of([A with { Flags = Voter | MemberReportFlags.HasLeader }, C]).Verdict);
-        Assert.Equal(RecoveryVerdict.HasQuorum, RecoveryPlan.Of([A, C with { Shortfall = 0 }]).Verdict);
-        var isolated = C with { Unreached = [new GroupMember(A.Node, A.Incarnation)] };
+        Assert.Equal(RecoveryVerdict.HasQuorum, RecoveryPlan.Of([A, C with { QuorumShortfall = 0 }]).Verdict);
+        var isolated = C with { DisconnectedVoters = [new GroupMember(A.Node, A.Incarnation)] };
         Assert.Equal(RecoveryVerdict.Disconnected, RecoveryPlan.Of([A, isolated]).Verdict);
-        Assert.Equal(RecoveryVerdict.VoterIsIdle, RecoveryPlan.Of([isolated], A.Node).Verdict);
+        Assert.Equal(RecoveryVerdict.VoterLogNotLoaded, RecoveryPlan.Of([isolated], A.Node).Verdict);
         Assert.Same(isolated, RecoveryPlan.Of([A with { Incarnation = Incarnation.FromRaw("a restarted node"u8) }, isolated]).Survivor);
     }
 
@@ -57,11 +57,11 @@ public sealed class ClusterPlanTests
         Assert.Null(ConflictPlan.Of([A, C]));
         Assert.Equal([(Blue.Id, 2), (Green.Id, 1)], SidesOf(Fenced, A, C));
         Assert.Equal([(Blue.Id, 0), (Green.Id, 1)], SidesOf(Fenced));
-        Assert.Equal([(Blue.Id, 1), (Green.Id, 0)], SidesOf(A with { Rival = Green.Id }));
+        Assert.Equal([(Blue.Id, 1), (Green.Id, 0)], SidesOf(A with { ConflictingHistory = Green.Id }));
         var plan = ConflictPlan.Of([Fenced, A with { History = Recovered }]);
         Assert.NotNull(plan);
-        Assert.Equal([Green.Id], plan.RivalsOf(plan.Sides[0]));
-        Assert.Equal(new[] { Blue.Id, Recovered.Id }.Order(), plan.RivalsOf(plan.Sides[1]));
+        Assert.Equal([Green.Id], plan.HistoriesToDiscard(plan.Sides[0]));
+        Assert.Equal(new[] { Blue.Id, Recovered.Id }.Order(), plan.HistoriesToDiscard(plan.Sides[1]));
 
         static (UniqueId, int)[] SidesOf(params MemberReport[] members) => [.. ConflictPlan.Of(members)?.Sides.Select(static side => (side.Id, side.Members.Count)) ?? []];
     }
@@ -77,7 +77,7 @@ public sealed class ClusterPlanTests
         ClusterReply[] replies =
         [
             new ClusterReply.End("no"), new ClusterReply.Content("map of u8, u8", "AA==", 2), new ClusterReply.Batch([new([[1], [2, 3]], 4)]),
-            new ClusterReply.Member(Fenced with { Name = "carts", KeyCheck = Green.Id, Unreached = [new GroupMember(A.Node, default)] }),
+            new ClusterReply.Member(Fenced with { Name = "carts", KeyFingerprint = Green.Id, DisconnectedVoters = [new GroupMember(A.Node, default)] }),
         ];
         foreach (var reply in replies.Select(static reply => reply.Encode()))
         {
@@ -89,11 +89,11 @@ public sealed class ClusterPlanTests
                     continue;
                 Assert.DoesNotContain(report.Title, char.IsControl);
                 Assert.NotEqual(1, ConflictPlan.Of([A, report])?.Sides.Count);
-                Assert.Null(RecoveryPlan.Of([A, report]).Survivor?.Rival);
+                Assert.Null(RecoveryPlan.Of([A, report]).Survivor?.ConflictingHistory);
             }
         }
     }
 
     private static MemberReport Member(string name, ulong term, ulong index) =>
-        new(SecretKey.FromText(name).PeerId, "carts", Voter) { History = Blue, Log = new(new Term(term), new LogIndex(index)), Shortfall = 1 };
+        new(SecretKey.FromText(name).PeerId, "carts", Voter) { History = Blue, Log = new(new Term(term), new LogIndex(index)), QuorumShortfall = 1 };
 }

@@ -24,7 +24,7 @@ public sealed class ClusterProtocolTests : IDisposable
         var map = node.Collections.Map<int, int>("cards", new CollectionOptions { Secret = secret });
         await map.SetManyAsync(Enumerable.Range(0, 5000).Select(static i => KeyValuePair.Create(i, i)));
         var client = new ClusterClient(tool.Local, member => GroupKey.FromName(member.Store, secret));
-        var report = Assert.Single(await client.SurveyAsync(node.Local.Address, default));
+        var report = Assert.Single(await client.ListGroupsAsync(node.Local.Address, default));
         Assert.Empty(report.Name);
         Assert.Equal(5000, (await client.ExportAsync(report, default)).Items.Count);
         Assert.Contains("quorum of its voters is reachable", await client.RecoverAsync(report, default), StringComparison.Ordinal);
@@ -44,7 +44,7 @@ public sealed class ClusterProtocolTests : IDisposable
         var (node, tool) = (await _world.StartAsync("shop", Single), await _world.StartAsync("shop"));
         node.Collections.Map<int, int>("cards", new CollectionOptions { Tickets = [new TestJwt([1], "shop")] });
         var client = new ClusterClient(tool.Local, static _ => null);
-        var report = Assert.Single(await client.SurveyAsync(node.Local.Address, default));
+        var report = Assert.Single(await client.ListGroupsAsync(node.Local.Address, default));
         Assert.Contains("with a ticket", (await client.ExportAsync(report, default)).Refusal, StringComparison.Ordinal);
     });
 
@@ -52,6 +52,6 @@ public sealed class ClusterProtocolTests : IDisposable
     public void A_node_answers_only_its_own_network_and_only_if_it_shares_its_status(string network, bool sharesStatus, string? key) => _world.Run(async () =>
     {
         var (node, tool) = (await _world.StartAsync(network, Single with { SharesStatus = sharesStatus, Key = key }), await _world.StartAsync("shop"));
-        await Assert.ThrowsAsync<LinkException>(() => new ClusterClient(tool.Local, static _ => null).SurveyAsync(node.Local.Address, default));
+        await Assert.ThrowsAsync<LinkException>(() => new ClusterClient(tool.Local, static _ => null).ListGroupsAsync(node.Local.Address, default));
     });
 }

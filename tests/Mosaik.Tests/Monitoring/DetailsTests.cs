@@ -36,21 +36,21 @@ public sealed class DetailsTests
         Probes = [new PeerProbeResult(Other, PeerProbeState.Unresponsive, Second) { Reason = OutageReason.OtherIdentity, Name = "web-1", Rtt = Second }],
         Events =
         [
-            new NodeEvent(NodeEventKind.IdentityFree) { Serial = 1 },
-            new NodeEvent(NodeEventKind.NewLeader, Other) { Serial = 2, At = Second, Other = Peer, Subject = UniqueId.From("g"), SubjectName = "g", PeerName = "p", Number = 3, Text = "t" },
+            new NodeEvent(NodeEventKind.IdentityFree) { Sequence = 1 },
+            new NodeEvent(NodeEventKind.NewLeader, Other) { Sequence = 2, At = Second, OtherPeer = Peer, Subject = UniqueId.From("g"), SubjectName = "g", PeerName = "p", Number = 3, Text = "t" },
         ],
         Configuration = new NodeConfiguration
         {
             Zone = "west",
             Seeds = 1,
             Faults = [new(ContactFaultKind.DifferentKey, "10.0.0.3:7001") { Peer = Other, LastAt = Second }, new(ContactFaultKind.NameNotResolved, "dns:shop:7001") { Detail = "no", FirstAt = Second }],
-            Groups = [new(5, 3, MayBootstrap: true)],
+            Groups = [new(5, 3, AllowBootstrap: true)],
             Suspended = [new("h", SuspensionCause.DefinitionConflict, "it differs") { Name = "h", Type = "Set<String>", Store = "h", ConfiguredVoters = 3 }, new("i", SuspensionCause.Rejoining, "full")],
         },
     };
 
     [Fact]
-    public void Details_follow_what_earlier_versions_read()
+    public void Details_are_appended_after_the_fields_that_earlier_versions_read()
     {
         var bytes = StatusCodec.Encode(Plain with { Name = "orders-1", Details = Details });
         Assert.True(bytes.AsSpan().StartsWith(StatusCodec.Encode(Plain)));
@@ -70,7 +70,7 @@ public sealed class DetailsTests
     }
 
     [Fact]
-    public void A_question_is_the_network_and_no_more_than_earlier_versions_take()
+    public void A_request_starts_with_the_network_id_and_fits_the_limit_of_earlier_versions()
     {
         NetworkId network = "n";
         var question = new StatusRequest(StatusDepth.Details, 7 * Second, ulong.MaxValue);
@@ -84,7 +84,7 @@ public sealed class DetailsTests
     [Theory]
     [InlineData("\e[2Jred\u202e\n", @"\u001B[2Jred\u202E\u000A")]
     [InlineData("Größe <倉庫> 🍎", "Größe <倉庫> 🍎")]
-    public void A_name_stays_text(string sent, string shown)
+    public void A_name_is_escaped_and_truncated(string sent, string shown)
     {
         Assert.True(StatusCodec.TryDecode(StatusCodec.Encode(Plain with { Name = sent }), Peer, out var read));
         Assert.Equal(shown, read.Name);
@@ -93,7 +93,7 @@ public sealed class DetailsTests
     }
 
     [Fact]
-    public void Whatever_a_node_tells_makes_a_picture()
+    public void Any_decodable_report_gives_a_sanitized_overview()
     {
         using var shop = new WatchedShop(1);
         shop.World.Run(async () =>
@@ -103,12 +103,12 @@ public sealed class DetailsTests
             var (core, now, taken) = (new WatchCore("shop", SecretKey.FromText("w").PeerId, "w", []), TimeSpan.Zero, 0);
             foreach (var bytes in Mutator.Mutate(StatusCodec.Encode(Plain with { Name = "a", Details = Details }), 20_000, seed: 8))
             {
-                if (!StatusCodec.TryDecode(bytes, Peer, out var figures) || ++taken % 20 != 0)
+                if (!StatusCodec.TryDecode(bytes, Peer, out var status) || ++taken % 20 != 0)
                     continue;
-                core.OnReport(figures, now += Second);
-                var picture = core.BuildOverview([.. entries.Select(entry => new PeerObservation(entry, new PollReachability(Second).WithResponse(now), null, null))], now, shop.World.Time.GetUtcNow() + now);
-                Assert.DoesNotContain(string.Concat(picture.Events.Select(static item => item.Text + item.Reason)) + picture.Health.Headline, char.IsControl);
-                Assert.DoesNotContain('\n', new DashboardFeed([]).Next(picture) + OverviewJson.Of(picture));
+                core.OnReport(status, now += Second);
+                var overview = core.BuildOverview([.. entries.Select(entry => new PeerObservation(entry, new PollReachability(Second).WithResponse(now), null, null))], now, shop.World.Time.GetUtcNow() + now);
+                Assert.DoesNotContain(string.Concat(overview.Events.Select(static item => item.Text + item.Reason)) + overview.Health.Headline, char.IsControl);
+                Assert.DoesNotContain('\n', new DashboardFeed([]).Next(overview) + OverviewJson.Of(overview));
             }
 
             Assert.InRange(taken, 1000, 19_000);
@@ -116,24 +116,24 @@ public sealed class DetailsTests
     }
 
     [Fact]
-    public void The_chronicle_keeps_news_and_never_gives_all_trouble_for_comings_and_goings()
+    public void The_event_log_keeps_state_changes_and_routine_events_do_not_evict_problems()
     {
-        var chronicle = new NodeEventLog();
+        var eventLog = new NodeEventLog();
         foreach (var kind in new[] { NodeEventKind.Back, NodeEventKind.Direct, NodeEventKind.Silent, NodeEventKind.Silent, NodeEventKind.Back, NodeEventKind.Relayed, NodeEventKind.Relayed, NodeEventKind.Direct })
-            chronicle.Add(new NodeEvent(kind, Peer));
-        chronicle.Add(new NodeEvent(NodeEventKind.Joined, Other));
-        chronicle.Add(new NodeEvent(NodeEventKind.Left, Other) { At = Second }); // a short-lived peer
+            eventLog.Add(new NodeEvent(kind, Peer));
+        eventLog.Add(new NodeEvent(NodeEventKind.Joined, Other));
+        eventLog.Add(new NodeEvent(NodeEventKind.Left, Other) { At = Second }); // a short-lived peer
         NodeEventKind[] news = [NodeEventKind.Silent, NodeEventKind.Back, NodeEventKind.Relayed, NodeEventKind.Direct];
-        Assert.Equal([.. news, NodeEventKind.Left], chronicle.After(0).Select(static item => item.Kind));
-        Assert.True(NodeEventLog.IsTransientDeparture(Assert.Single(chronicle.After(4))));
+        Assert.Equal([.. news, NodeEventKind.Left], eventLog.After(0).Select(static item => item.Kind));
+        Assert.True(NodeEventLog.IsTransientDeparture(Assert.Single(eventLog.After(4))));
         for (var i = 0; i < 1000; i++)
-            chronicle.Add(new NodeEvent(NodeEventKind.NewLeader, Peer));
-        Assert.Equal(200, chronicle.After(0).Count);
-        Assert.Equal(news, chronicle.After(0).Take(4).Select(static item => item.Kind));
+            eventLog.Add(new NodeEvent(NodeEventKind.NewLeader, Peer));
+        Assert.Equal(200, eventLog.After(0).Count);
+        Assert.Equal(news, eventLog.After(0).Take(4).Select(static item => item.Kind));
     }
 
     [Fact]
-    public void Logs_and_exceptions_have_names_and_a_collection_with_a_secret_keeps_its_own_to_itself()
+    public void Logs_and_exceptions_use_names_and_a_secret_collection_does_not_report_its_name()
     {
         using var shop = new WatchedShop(2);
         shop.World.Run(async () =>
@@ -148,27 +148,27 @@ public sealed class DetailsTests
             var salaries = one.Collections.Map<string, int>("salaries", new CollectionOptions { Secret = UniqueId.From("hush") });
             await salaries.When.Online();
             await ledger.When.Online();
-            var picture = await shop.WatchAsync();
+            var overview = await shop.WatchAsync();
 
-            Assert.Contains(log.Lines, line => line.Text.StartsWith($"Group ledger ({ledger.Id:S}): {picture.NameOf(ledger.Leader.GetValueOrDefault())} (", StringComparison.Ordinal));
+            Assert.Contains(log.Lines, line => line.Text.StartsWith($"Group ledger ({ledger.Id:S}): {overview.NameOf(ledger.Leader.GetValueOrDefault())} (", StringComparison.Ordinal));
             Assert.Contains(log.Lines, line => line.Text.StartsWith($"Opened map salaries ({salaries.StoreId:S})", StringComparison.Ordinal));
-            Assert.Equal(["Map", "ledger"], picture.Groups.Select(static group => group.Name).Order(StringComparer.Ordinal));
-            Assert.Contains(picture.Events, static item => item.Text == "north became the leader of Map");
-            Assert.DoesNotContain("salaries", new DashboardFeed([]).Next(picture) + string.Concat(picture.Events.Select(static item => item.Data)), StringComparison.Ordinal);
+            Assert.Equal(["Map", "ledger"], overview.Groups.Select(static group => group.Name).Order(StringComparer.Ordinal));
+            Assert.Contains(overview.Events, static item => item.Text == "north became the leader of Map");
+            Assert.DoesNotContain("salaries", new DashboardFeed([]).Next(overview) + string.Concat(overview.Events.Select(static item => item.Data)), StringComparison.Ordinal);
             Assert.Equal("south", (await one.Monitor.AskAsync(two.Local.Id)).Name);
         });
     }
 
     [Theory]
     [InlineData(""), InlineData(" "), InlineData("a\nb"), InlineData("0123456789012345678901234567890123456789012345678901234567890123x")]
-    public void What_is_no_name_is_refused(string name)
+    public void An_invalid_name_is_rejected(string name)
     {
         Assert.Equal("NetworkOptions.Name", Assert.Throws<MosaikConfigurationException>(new NetworkOptions { Name = name }.Validate).Property);
         Assert.Equal("Name", Assert.Throws<MosaikConfigurationException>(new GroupOptions { Name = name }.Validate).Property);
     }
 
     [Fact]
-    public void A_rate_is_what_came_by_the_nodes_own_clock()
+    public void A_rate_is_measured_by_the_reporting_nodes_clock()
     {
         var samples = new NodeSamples();
         Assert.Null(samples.RateOf(Committed));
@@ -197,7 +197,7 @@ public sealed class DetailsTests
     }
 
     [Fact]
-    public void Sums_of_what_nodes_tell_do_not_overflow() => Assert.Equal(long.MaxValue, NodeViewBuilder.SaturatingSum([1, long.MaxValue, long.MaxValue]));
+    public void Sums_of_reported_values_do_not_overflow() => Assert.Equal(long.MaxValue, NodeViewBuilder.SaturatingSum([1, long.MaxValue, long.MaxValue]));
 
     private static NodeFigures At(int seconds, ulong committed) =>
         Plain with { Uptime = seconds * Second, Groups = [new GroupFigures { Id = "g", Committed = new LogIndex(committed) }] };

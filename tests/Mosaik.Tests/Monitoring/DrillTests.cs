@@ -44,7 +44,7 @@ public sealed class DrillTests
 
     private static readonly NetworkOverview Shop = new("shop", Now)
     {
-        SeenFrom = "laptop",
+        WatcherName = "laptop",
         Nodes = [Node(1), Node(2), Node(3)],
         Groups = [Stock],
         NameOf = static id => id == Watcher ? "laptop" : id == Unknown ? id.ToString("S", null) : $"web-{Array.IndexOf(Web, id)}",
@@ -96,10 +96,10 @@ public sealed class DrillTests
     public void A_full_disk()
     {
         var stopped = new NodeEvent(NodeEventKind.GroupEnded, Web[3]) { Subject = Stock.Id, Number = 1 + (int)StorageProblem.Full };
-        var picture = Shop with { Groups = [WithoutThird], Events = [new(1, Now, stopped, [Web[3]])] };
-        Expect(picture, Level.Degraded, "stock has stopped on web-3: its disk is full.", "cannot store", Weak, "Free up disk space on web-3, then restart it.");
+        var overview = Shop with { Groups = [WithoutThird], Events = [new(1, Now, stopped, [Web[3]])] };
+        Expect(overview, Level.Degraded, "stock has stopped on web-3: its disk is full.", "cannot store", Weak, "Free up disk space on web-3, then restart it.");
         Expect(
-            picture with { Suspensions = [new(Web[3], "stock", new(Stock.Id, SuspensionCause.Rejoining, "the disk is full"))] },
+            overview with { Suspensions = [new(Web[3], "stock", new(Stock.Id, SuspensionCause.Rejoining, "the disk is full"))] },
             Level.Degraded, "web-3 is waiting to rejoin stock.", "web-3 reports: the disk is full.", Weak, "free up space. It then rejoins without a restart.");
     }
 
@@ -111,8 +111,8 @@ public sealed class DrillTests
     {
         FaultView[] faults = [Fault(witness, Enum.Parse<ContactFaultKind>(kind), "10.0.0.3:7001", Web[3])];
         var afterLeaving = Shop with { Nodes = [Node(1), Node(2)], Groups = [WithoutThird] };
-        foreach (var picture in new[] { afterLeaving, Silent(OutageReason.NoAnswer, 3) })
-            Expect(picture with { Faults = faults }, Level.Degraded, sentence, "10.0.0.3:7001 fail the key check", Weak, "Set Mosaik:Key (NetworkOptions.Key) on web-3 to the key of the other nodes");
+        foreach (var overview in new[] { afterLeaving, Silent(OutageReason.NoAnswer, 3) })
+            Expect(overview with { Faults = faults }, Level.Degraded, sentence, "10.0.0.3:7001 fail the key check", Weak, "Set Mosaik:Key (NetworkOptions.Key) on web-3 to the key of the other nodes");
     }
 
     [Fact]
@@ -148,21 +148,21 @@ public sealed class DrillTests
     [Fact]
     public void No_replica_count()
     {
-        const string what = "web-3 has opened stock with a different Replicas setting.", why = "web-3 has no Replicas setting", cure = "Set Mosaik:Replicas=3 on web-3";
-        Expect(Suspended(Stock.Type, 0), Level.Degraded, what, why, "Calls to stock fail on web-3.", cure);
+        const string what = "web-3 has opened stock with a different Replicas setting.", why = "web-3 has no Replicas setting", fix = "Set Mosaik:Replicas=3 on web-3";
+        Expect(Suspended(Stock.Type, 0), Level.Degraded, what, why, "Calls to stock fail on web-3.", fix);
         Expect(
             Shop with { Groups = [WithoutThird, Second with { Size = 0, AwaitsBootstrap = null, Leader = Web[3], Committed = 900 }] },
-            Level.Unhealthy, what, why, "web-3 serves a separate copy of stock", cure);
+            Level.Unhealthy, what, why, "web-3 serves a separate copy of stock", fix);
     }
 
     [Theory]
     [InlineData("Map<String, Int64>"), InlineData("Set<String>")]
     public void Another_type(string type)
     {
-        foreach (var picture in new[] { Suspended(type, 3), Shop with { Groups = [WithoutThird, Second with { Type = type }] } })
+        foreach (var overview in new[] { Suspended(type, 3), Shop with { Groups = [WithoutThird, Second with { Type = type }] } })
         {
             Expect(
-                picture, Level.Degraded, "web-3 has opened stock with a different type.", $"stock is {type} on web-3, and Map<String, Int32> on web-1 and web-2.", Weak,
+                overview, Level.Degraded, "web-3 has opened stock with a different type.", $"stock is {type} on web-3, and Map<String, Int32> on web-1 and web-2.", Weak,
                 "Deploy a version that opens stock as Map<String, Int32> to web-3.");
         }
     }
@@ -174,15 +174,15 @@ public sealed class DrillTests
     [Fact]
     public void A_peer_name_that_does_not_resolve()
     {
-        const string why = "The peer name dns:shop-node:7001 does not resolve on web-1", cure = "Correct Mosaik:Peers";
+        const string why = "The peer name dns:shop-node:7001 does not resolve on web-1", fix = "Correct Mosaik:Peers";
         FaultView[] faults = [.. Enumerable.Range(1, 3).Select(static n => Fault(n, ContactFaultKind.NameNotResolved, "dns:shop-node:7001"))];
         Expect(
             Shop with { Groups = [Second with { Members = Stock.Members }], Faults = faults, Clusters = [[Web[1]], [Web[2]], [Web[3]]] },
-            Level.Unhealthy, "web-1, web-2 and web-3 do not know each other.", why, "stock cannot be bootstrapped.", cure);
+            Level.Unhealthy, "web-1, web-2 and web-3 do not know each other.", why, "stock cannot be bootstrapped.", fix);
         Expect(
             Shop with { Nodes = [Node(1)], Groups = [Second with { Members = [Member(1)] }], Faults = faults[..1] },
-            Level.Unhealthy, "web-1 cannot resolve its configured peers.", why, "stock cannot be bootstrapped.", cure);
-        Expect(Shop with { Faults = faults[..1] }, Level.Degraded, "web-1 cannot resolve its configured peers.", why, "after a restart", cure);
+            Level.Unhealthy, "web-1 cannot resolve its configured peers.", why, "stock cannot be bootstrapped.", fix);
+        Expect(Shop with { Faults = faults[..1] }, Level.Degraded, "web-1 cannot resolve its configured peers.", why, "after a restart", fix);
         Assert.Equal(Healthy, HealthAnalyzer.Analyze(Shop with { Nodes = [Node(1) with { Configuration = new() { Seeds = 2 } }, Node(2), Node(3)], Faults = faults[..1] }).Headline);
     }
 
@@ -216,14 +216,14 @@ public sealed class DrillTests
         Assert.All(verdict.Problems.Concat(verdict.Notices), static found => Assert.Equal("Zone a holds a quorum of the voters of stock.", found.Summary));
     }
 
-    private static void Expect(NetworkOverview picture, Level level, string what, string why, string means, string cure)
+    private static void Expect(NetworkOverview overview, Level level, string what, string why, string impact, string fix)
     {
-        var verdict = HealthAnalyzer.Analyze(picture);
+        var verdict = HealthAnalyzer.Analyze(overview);
         var problem = Assert.Single(verdict.Problems.Concat(verdict.Notices));
         Assert.Equal((level, what), (problem.Level, problem.Summary));
         Assert.Contains(why, problem.Cause, StringComparison.Ordinal);
-        Assert.Contains(means, problem.Impact, StringComparison.Ordinal);
-        Assert.Contains(cure, problem.Fix, StringComparison.Ordinal);
+        Assert.Contains(impact, problem.Impact, StringComparison.Ordinal);
+        Assert.Contains(fix, problem.Fix, StringComparison.Ordinal);
     }
 
     private static NodeView Node(int n) => new(Web[n], $"web-{n}", NodeState.Up) { Uptime = TimeSpan.FromHours(1), Address = $"10.0.0.{n}:7001", Configuration = new() { Seeds = 1 } };

@@ -17,7 +17,7 @@ public sealed class MonitorTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void Bonds_between_others_are_told_to_a_node_that_is_no_member() => _world.Run(async () =>
+    public void Bonds_are_reported_to_members_and_non_members() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(4);
         var groups = nodes.Take(3).Select(n => GroupWorld.Join(n)).ToArray();
@@ -40,7 +40,7 @@ public sealed class MonitorTests : IDisposable
     });
 
     [Fact]
-    public void A_node_tells_what_it_does() => _world.Run(async () =>
+    public void A_node_reports_its_streams_and_groups() => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(3);
         var producer = nodes[0].Streams.Produce<string>("words");
@@ -59,16 +59,16 @@ public sealed class MonitorTests : IDisposable
         Assert.Equal("one", await consumer.ReadAsync());
         await Nodes.UntilAsync(() => consumer.Count == 1, 1, "the second datum has arrived");
 
-        var told = await nodes[2].Monitor.AskAsync(nodes[0].Local.Id);
-        Assert.Equal(nodes[0].Local.Id, told.Peer);
-        Assert.True(told.Uptime > TimeSpan.Zero);
-        Assert.NotEmpty(told.Version);
-        var sent = Assert.Single(told.Streams);
+        var status = await nodes[2].Monitor.AskAsync(nodes[0].Local.Id);
+        Assert.Equal(nodes[0].Local.Id, status.Peer);
+        Assert.True(status.Uptime > TimeSpan.Zero);
+        Assert.NotEmpty(status.Version);
+        var sent = Assert.Single(status.Streams);
         Assert.Equal(
             new StreamFigures { Id = "words", Datum = "String", IsProducer = true, Connected = 1, Datums = 2, Bytes = 10 }, sent);
-        Assert.Equal(["Counter", "Map<String, Int32>", "PriorityQueue<Int32, String, Int32>", "Set<Int64>"], told.Groups.Select(g => g.Machine).Order(StringComparer.Ordinal));
-        Assert.Equal(("prices", 1), (Store(told, "Map"), told.Groups.Single(g => g.Machine[0] == 'M').Items));
-        var counter = told.Groups.Single(g => g.Items is null);
+        Assert.Equal(["Counter", "Map<String, Int32>", "PriorityQueue<Int32, String, Int32>", "Set<Int64>"], status.Groups.Select(g => g.Machine).Order(StringComparer.Ordinal));
+        Assert.Equal(("prices", 1), (Store(status, "Map"), status.Groups.Single(g => g.Machine[0] == 'M').Items));
+        var counter = status.Groups.Single(g => g.Items is null);
         Assert.Equal((groups[0].Id, groups[0].Leader, new LogIndex(1), 1, true), (counter.Id, counter.Leader, counter.Committed, counter.Bonds, counter.IsOnline));
 
         var other = await nodes[2].Monitor.AskAsync(nodes[1].Local.Id);
@@ -79,8 +79,8 @@ public sealed class MonitorTests : IDisposable
         await Nodes.UntilAsync(() => producer.Consumers.Count == 0, 5, "the consumer has gone");
         Assert.Equal((0, 2), (nodes[0].Monitor.Here.Streams[0].Connected, nodes[0].Monitor.Here.Streams[0].Datums));
 
-        static string Store(NodeFigures told, string kind) =>
-            told.Groups.Single(g => g.Machine.StartsWith(kind, StringComparison.Ordinal)).Store == "prices" ? "prices" : "another";
+        static string Store(NodeFigures status, string kind) =>
+            status.Groups.Single(g => g.Machine.StartsWith(kind, StringComparison.Ordinal)).Store == "prices" ? "prices" : "another";
     });
 
     [Fact]
@@ -90,9 +90,9 @@ public sealed class MonitorTests : IDisposable
         var map = nodes[0].Collections.Map<int, int>("m");
         await _world.OnlineAsync(map);
         List<long?> seen = [];
-        await foreach (var figures in nodes[1].Monitor.WatchAsync(nodes[0].Local.Id, TimeSpan.FromSeconds(1)))
+        await foreach (var status in nodes[1].Monitor.WatchAsync(nodes[0].Local.Id, TimeSpan.FromSeconds(1)))
         {
-            seen.Add(figures.Groups[0].Items);
+            seen.Add(status.Groups[0].Items);
             if (seen.Count == 4)
                 break;
             await map.SetAsync(seen.Count, 1);
@@ -102,7 +102,7 @@ public sealed class MonitorTests : IDisposable
     });
 
     [Fact]
-    public void Types_are_called_as_in_a_program() => _world.Run(async () =>
+    public void Type_names_use_CSharp_syntax() => _world.Run(async () =>
     {
         var node = (await _world.StartAsync(1))[0];
         await using var lists = node.Streams.Produce<List<int>[]>("lists");
@@ -115,9 +115,9 @@ public sealed class MonitorTests : IDisposable
     {
         var nodes = await _world.StartAsync(2);
         List<TimeSpan> uptimes = [];
-        await foreach (var figures in nodes[1].Monitor.WatchAsync(nodes[0].Local.Id, TimeSpan.FromMinutes(5)))
+        await foreach (var status in nodes[1].Monitor.WatchAsync(nodes[0].Local.Id, TimeSpan.FromMinutes(5)))
         {
-            uptimes.Add(figures.Uptime);
+            uptimes.Add(status.Uptime);
             if (uptimes.Count == 3)
                 break;
         }
@@ -126,7 +126,7 @@ public sealed class MonitorTests : IDisposable
     });
 
     [Fact]
-    public void Who_does_not_share_and_who_is_of_another_network_tell_nothing() => _world.Run(async () =>
+    public void Status_is_refused_if_sharing_is_off_or_the_network_differs() => _world.Run(async () =>
     {
         var shy = await Nodes.Discovery.StartAsync(configure: options => options with { SharesStatus = false });
         var nodes = await _world.StartAsync(2);
@@ -144,7 +144,7 @@ public sealed class MonitorTests : IDisposable
 
     [Theory]
     [InlineData(true, 204), InlineData(false, 102)]
-    public void A_watcher_hears_whether_a_node_ends_in_good_order(bool isGraceful, ulong code) => _world.Run(async () =>
+    public void A_watcher_learns_whether_a_node_shut_down_gracefully(bool isGraceful, ulong code) => _world.Run(async () =>
     {
         var nodes = await _world.StartAsync(2);
         var ended = await Assert.ThrowsAsync<LinkException>(async () =>

@@ -35,9 +35,9 @@ public sealed class ObserverTests : IDisposable
         Assert.Equal(problem.Summary, watcher.Overview.Health.Headline);
 
         await nodes[1].SyncWithAsync(nodes[0].Local.Address);
-        await UntilAsync(watcher, static picture => picture.Health.Headline == "The nodes form 2 clusters that do not know each other: web-1 and web-2; web-3.");
+        await UntilAsync(watcher, static overview => overview.Health.Headline == "The nodes form 2 clusters that do not know each other: web-1 and web-2; web-3.");
         await nodes[2].SyncWithAsync(nodes[0].Local.Address);
-        await UntilAsync(watcher, static picture => picture.Health.Headline == "web-1, web-2 and web-3 cannot resolve their configured peers.");
+        await UntilAsync(watcher, static overview => overview.Health.Headline == "web-1, web-2 and web-3 cannot resolve their configured peers.");
     });
 
     [Fact]
@@ -46,7 +46,7 @@ public sealed class ObserverTests : IDisposable
         var first = await StartAsync(1, configure: static options => options with { SharesStatus = false });
         await using var watcher = await WatchAsync(1);
         var second = await StartAsync(2, "dns:10.1.0.1:7001", static options => options with { SharesStatus = false });
-        await UntilAsync(watcher, static picture => picture.Nodes.Count == 2);
+        await UntilAsync(watcher, static overview => overview.Nodes.Count == 2);
         await SecondsAsync(320);
         Assert.Equal([NodeState.UpWithoutStatus, NodeState.UpWithoutStatus], watcher.Overview.Nodes.Select(static node => node.State));
         Assert.Equal([second.Local.Id], first.Discovery.Catalog.Peers.Select(static peer => peer.Id));
@@ -77,11 +77,11 @@ public sealed class ObserverTests : IDisposable
         Assert.Equal(sentence, Assert.Single(watcher.Overview.Health.Problems).Summary);
         await odd.DisposeAsync();
         await StartAsync(3, "dns:10.1.0.1:7001");
-        await UntilAsync(watcher, static picture => picture is { Nodes.Count: 3, Health: { Problems: [], Notices: [] } });
+        await UntilAsync(watcher, static overview => overview is { Nodes.Count: 3, Health: { Problems: [], Notices: [] } });
     });
 
     [Fact]
-    public void Zones_reach_the_picture_and_a_new_group_is_a_notice() => _world.Run(async () =>
+    public void Zones_appear_in_the_overview_and_a_new_group_is_a_notice() => _world.Run(async () =>
     {
         var nodes = new List<Network>();
         foreach (var zone in new[] { "west", "west", "east" })
@@ -92,7 +92,7 @@ public sealed class ObserverTests : IDisposable
         Assert.Equal((Level.Healthy, "stock has not been bootstrapped yet."), (watcher.Overview.Health.Level, Assert.Single(watcher.Overview.Health.Notices).Summary));
         nodes[1].Collections.Map<string, int>("stock");
         await nodes[2].Collections.Map<string, int>("stock").When.Online();
-        await UntilAsync(watcher, static picture => picture.Health is { Problems: [], Notices: [{ Summary: "Zone west holds a quorum of the voters of stock." }] });
+        await UntilAsync(watcher, static overview => overview.Health is { Problems: [], Notices: [{ Summary: "Zone west holds a quorum of the voters of stock." }] });
     });
 
     [Theory, InlineData(0), InlineData(1), InlineData(2)]

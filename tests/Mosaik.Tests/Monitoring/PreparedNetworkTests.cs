@@ -12,25 +12,25 @@ namespace Mosaik.Tests.Monitoring;
 /// <remarks><c>MOSAIK_WATCH_SEEDS=50</c> runs each test with 50 seeds.</remarks>
 public sealed class PreparedNetworkTests
 {
-    private const string Well = "The network is healthy.";
+    private const string Healthy = "The network is healthy.";
 
     private static readonly ulong Seeds = ulong.Parse(Environment.GetEnvironmentVariable("MOSAIK_WATCH_SEEDS") ?? "1", CultureInfo.InvariantCulture);
 
     [Fact]
-    public void A_network_that_is_well_stays_so_and_shows_names_voters_and_ways() => Run(async shop =>
+    public void A_healthy_network_stays_healthy_and_shows_names_voters_and_paths() => Run(async shop =>
     {
         await shop.StartOrdersAsync();
         await shop.StartAsync("shy", configure: static options => options with { SharesStatus = false });
         await shop.DelayAsync(3);
-        var picture = await shop.WatchAsync();
-        var carts = Assert.Single(picture.Groups);
+        var overview = await shop.WatchAsync();
+        var carts = Assert.Single(overview.Groups);
         Assert.Equal(("carts", 3, 3, 2), (carts.Name, carts.Present, carts.Voters.Count, carts.Quorum));
         Assert.InRange(carts.WriteTime.GetValueOrDefault().TotalMilliseconds, 1, 20);
-        Assert.Equal(["ams", "ams", "fra"], picture.Nodes.SelectMany(static node => node.Tags).Select(static tag => tag.Name).Order(StringComparer.Ordinal));
-        Assert.Equal(NodeState.UpWithoutStatus, picture.Nodes.Single(node => node.Id == shop["shy"].Local.Id).State);
-        Assert.Equal(6, picture.Paths.Count(path => path.To != shop["shy"].Local.Id && path.Rtt > TimeSpan.Zero));
+        Assert.Equal(["ams", "ams", "fra"], overview.Nodes.SelectMany(static node => node.Tags).Select(static tag => tag.Name).Order(StringComparer.Ordinal));
+        Assert.Equal(NodeState.UpWithoutStatus, overview.Nodes.Single(node => node.Id == shop["shy"].Local.Id).State);
+        Assert.Equal(6, overview.Paths.Count(path => path.To != shop["shy"].Local.Id && path.Rtt > TimeSpan.Zero));
         for (var i = 0; i < 60; i++)
-            Assert.Equal(Well, (await shop.Watcher.NextAsync(default)).Health.Headline);
+            Assert.Equal(Healthy, (await shop.Watcher.NextAsync(default)).Health.Headline);
     });
 
     [Fact]
@@ -40,13 +40,13 @@ public sealed class PreparedNetworkTests
         await shop.WatchAsync();
         var killedAt = shop.World.Time.GetUtcNow();
         shop.World.Crash(shop["orders-2"]);
-        var problem = await shop.SaysAsync("orders-2 does not answer.");
+        var problem = await shop.WaitForHeadlineAsync("orders-2 does not answer.");
         Assert.Equal("carts still accepts writes with 2 of 3 voters, but cannot lose another one.", problem?.Impact);
         Assert.InRange(problem?.Since ?? default, killedAt.AddSeconds(-1), killedAt.AddSeconds(1));
-        var dead = shop.Picture.Nodes.Single(static node => node.Name == "orders-2");
+        var dead = shop.Overview.Nodes.Single(static node => node.Name == "orders-2");
         Assert.Equal((NodeState.Unresponsive, null, null, null), (dead.State, dead.Rtt, dead.Uptime, dead.Path));
         await shop.DelayAsync(20);
-        Assert.Single(shop.Picture.Events, static item => item.Text == "orders-2 stopped answering");
+        Assert.Single(shop.Overview.Events, static item => item.Text == "orders-2 stopped answering");
 
         // A watcher that starts later learns the name and the time from the remaining nodes.
         var late = await shop.WatchAsync(name: "late");
@@ -54,7 +54,7 @@ public sealed class PreparedNetworkTests
         Assert.InRange(late.Health.Problems[0].Since ?? default, killedAt.AddSeconds(-20), killedAt.AddSeconds(6));
 
         (await shop.RestartAsync("orders-2")).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
-        await shop.SaysAsync(Well);
+        await shop.WaitForHeadlineAsync(Healthy);
     });
 
     [Fact]
@@ -64,13 +64,13 @@ public sealed class PreparedNetworkTests
         await shop.StartAsync("web-2");
         await shop.WatchAsync();
         shop.World.Crash(shop["web-2"]);
-        Assert.Equal("No group depends on it.", (await shop.SaysAsync("web-2 does not answer."))?.Impact);
+        Assert.Equal("No group depends on it.", (await shop.WaitForHeadlineAsync("web-2 does not answer."))?.Impact);
         await shop.StartAsync("web-3");
         await shop.DelayAsync(5);
-        await shop.SaysAsync("web-2 does not answer.", 0);
+        await shop.WaitForHeadlineAsync("web-2 does not answer.", 0);
         await shop.RestartAsync("web-2", keepsKey: false);
-        await shop.SaysAsync(Well);
-        Assert.Equal(["web-1", "web-2", "web-3"], shop.Picture.Nodes.Select(static node => node.Name).Order(StringComparer.Ordinal));
+        await shop.WaitForHeadlineAsync(Healthy);
+        Assert.Equal(["web-1", "web-2", "web-3"], shop.Overview.Nodes.Select(static node => node.Name).Order(StringComparer.Ordinal));
     });
 
     [Fact]
@@ -78,13 +78,13 @@ public sealed class PreparedNetworkTests
     {
         await shop.StartAsync("first");
         await shop.StartOrdersAsync();
-        var leader = (await shop.WatchAsync()).NameOf(shop.Picture.Groups[0].Leader.GetValueOrDefault());
+        var leader = (await shop.WatchAsync()).NameOf(shop.Overview.Groups[0].Leader.GetValueOrDefault());
         await shop.DelayAsync(20);
         await shop[leader].DisposeAsync();
-        await shop.SaysAsync("carts has 2 of 3 voters.");
+        await shop.WaitForHeadlineAsync("carts has 2 of 3 voters.");
         await shop.DelayAsync(2);
-        Assert.Contains(shop.Picture.Events, item => (item.Text, item.Reason) == ($"{leader} left", "It shut down gracefully."));
-        Assert.Equal($"The previous leader, {leader}, left.", shop.Picture.Events.First(static item => item.Text.EndsWith(" became the leader of carts", StringComparison.Ordinal)).Reason);
+        Assert.Contains(shop.Overview.Events, item => (item.Text, item.Reason) == ($"{leader} left", "It shut down gracefully."));
+        Assert.Equal($"The previous leader, {leader}, left.", shop.Overview.Events.First(static item => item.Text.EndsWith(" became the leader of carts", StringComparison.Ordinal)).Reason);
     });
 
     [Fact]
@@ -93,13 +93,13 @@ public sealed class PreparedNetworkTests
         var node = await shop.StartAsync("web-1");
         string[] names = ["carts", "notes", "stock"];
         await Task.WhenAll(names.Select(async name => await node.Collections.Map<string, int>(name).When.Online()));
-        var picture = await shop.WatchAsync();
-        Assert.Equal(3, picture.Events.Count);
-        Assert.Equal("web-1 became the leader of carts, notes and stock", Assert.Single(picture.Digest).Text);
+        var overview = await shop.WatchAsync();
+        Assert.Equal(3, overview.Events.Count);
+        Assert.Equal("web-1 became the leader of carts, notes and stock", Assert.Single(overview.MergedEvents).Text);
     });
 
     [Fact]
-    public void A_node_whose_goodbye_discovery_has_missed_is_not_taken_for_dead() => Run(async shop =>
+    public void A_node_is_not_reported_as_failed_if_discovery_misses_its_leave_notification() => Run(async shop =>
     {
         await shop.StartAsync("web-1");
         await shop.WatchAsync(isObserver: false);
@@ -110,11 +110,11 @@ public sealed class PreparedNetworkTests
         await shop.DelayAsync(1);
         Assert.True(await shop["laptop"].Discovery.InsertAsync(entry));
         for (var i = 0; i < 20; i++)
-            Assert.Equal(Well, (await shop.Watcher.NextAsync(default)).Health.Headline);
+            Assert.Equal(Healthy, (await shop.Watcher.NextAsync(default)).Health.Headline);
         Assert.NotNull(shop["laptop"].Discovery.Catalog.Get(entry.Id));
-        Assert.Equal(["web-1"], shop.Picture.Nodes.Select(static node => node.Name));
-        Assert.Empty(shop.Picture.Events);
-        Assert.Contains(shop.Picture.TransientEvents, static item => item.Text == "visitor left");
+        Assert.Equal(["web-1"], shop.Overview.Nodes.Select(static node => node.Name));
+        Assert.Empty(shop.Overview.Events);
+        Assert.Contains(shop.Overview.TransientEvents, static item => item.Text == "visitor left");
     });
 
     [Fact]
@@ -124,27 +124,27 @@ public sealed class PreparedNetworkTests
         foreach (var (name, place) in new[] { ("web-1", "ams"), ("web-2", "fra") })
             await (await shop.StartAsync(name, place)).Collections.Map<string, int>("sessions").When.Online();
         await shop.WatchAsync();
-        shop.Cut(["orders-1", "orders-3", "web-1"], ["orders-2", "web-2"]);
-        var problem = await shop.SaysAsync("The network is partitioned: ams and fra cannot reach each other.");
+        shop.Partition(["orders-1", "orders-3", "web-1"], ["orders-2", "web-2"]);
+        var problem = await shop.WaitForHeadlineAsync("The network is partitioned: ams and fra cannot reach each other.");
         await shop.DelayAsync(45);
-        Assert.Equal(problem?.Since, Assert.Single(shop.Picture.Health.Problems).Since);
-        Assert.Equal("sessions accepts writes on each side; they are merged when the partition heals. carts accepts writes only on the side that has a quorum.", shop.Picture.Health.Problems[0].Impact);
+        Assert.Equal(problem?.Since, Assert.Single(shop.Overview.Health.Problems).Since);
+        Assert.Equal("sessions accepts writes on each side; they are merged when the partition heals. carts accepts writes only on the side that has a quorum.", shop.Overview.Health.Problems[0].Impact);
         Assert.StartsWith("Allow UDP between ams and fra", problem?.Fix, StringComparison.Ordinal);
         Assert.Equal(problem?.Summary, (await shop.WatchAsync(name: "late")).Health.Headline);
         shop.World.Heal();
-        await shop.SaysAsync(Well, 10);
+        await shop.WaitForHeadlineAsync(Healthy, 10);
     });
 
     [Fact]
     public void Two_nodes_do_not_reach_each_other() => Run(async shop =>
     {
         await shop.StartOrdersAsync();
-        var picture = await shop.WatchAsync();
-        string[] followers = [.. picture.Nodes.Where(node => node.Id != picture.Groups[0].Leader).Select(static node => node.Name).Order(StringComparer.Ordinal)];
-        shop.Cut([followers[0]], [followers[1]]);
-        await shop.SaysAsync($"{followers[0]} and {followers[1]} cannot reach each other.");
+        var overview = await shop.WatchAsync();
+        string[] followers = [.. overview.Nodes.Where(node => node.Id != overview.Groups[0].Leader).Select(static node => node.Name).Order(StringComparer.Ordinal)];
+        shop.Partition([followers[0]], [followers[1]]);
+        await shop.WaitForHeadlineAsync($"{followers[0]} and {followers[1]} cannot reach each other.");
         shop.World.Heal();
-        await shop.SaysAsync(Well);
+        await shop.WaitForHeadlineAsync(Healthy);
     });
 
     [Theory]
@@ -158,22 +158,22 @@ public sealed class PreparedNetworkTests
         var (pause, isOver) = (0.0, false);
         Task[] work = [WriteAsync(), ReadAsync(quick, static () => 0), ReadAsync(slow, () => pause)];
         await shop.DelayAsync(3);
-        await shop.SaysAsync(Well, 0);
+        await shop.WaitForHeadlineAsync(Healthy, 0);
 
         pause = 0.1;
         while (prices.Consumers.Count == 2 && prices.Consumers.All(static consumer => consumer.Dropped == 0))
             await shop.DelayAsync(0.1); // buffers on the way fill first
         const string sentence = "audit-1 is too slow for prices and misses messages.";
-        await shop.SaysAsync(sentence);
+        await shop.WaitForHeadlineAsync(sentence);
         await shop.DelayAsync(3);
         for (var i = 0; i < 20; i++)
             Assert.Equal(sentence, (await shop.Watcher.NextAsync(default)).Health.Headline);
-        Assert.Contains("LagPolicy.SlowProducer", shop.Picture.Health.Problems[0].Fix, StringComparison.Ordinal);
-        Assert.Equal(["audit-1"], shop.Picture.Streams[0].Consumers.Where(static c => c.Missed > 0).Select(c => shop.Picture.NameOf(c.Node)));
-        Assert.Single(shop.Picture.Events, static item => item.Text == "audit-1 missed messages of prices");
+        Assert.Contains("LagPolicy.SlowProducer", shop.Overview.Health.Problems[0].Fix, StringComparison.Ordinal);
+        Assert.Equal(["audit-1"], shop.Overview.Streams[0].Consumers.Where(static c => c.Missed > 0).Select(c => shop.Overview.NameOf(c.Node)));
+        Assert.Single(shop.Overview.Events, static item => item.Text == "audit-1 missed messages of prices");
 
         pause = 0;
-        await shop.SaysAsync(Well);
+        await shop.WaitForHeadlineAsync(Healthy);
         isOver = true;
         await work[0];
         await quick.DisposeAsync();
@@ -200,20 +200,20 @@ public sealed class PreparedNetworkTests
         await shop.WatchAsync();
         shop.World.Crash(shop["orders-2"]);
         shop.World.Crash(shop["orders-3"]);
-        var problem = await shop.SaysAsync("carts has lost its quorum: 2 of 3 voters are unavailable.");
+        var problem = await shop.WaitForHeadlineAsync("carts has lost its quorum: 2 of 3 voters are unavailable.");
         Assert.Equal(
             (Level.Unhealthy, "Writes wait or fail. Local reads still work on orders-1. orders-2 and orders-3 had a data directory."),
             (problem?.Level, problem?.Impact));
         Assert.EndsWith("A restarted voter needs its data directory.", problem?.Fix, StringComparison.Ordinal);
         await shop.DelayAsync(20);
-        Assert.Single(shop.Picture.Health.Problems);
+        Assert.Single(shop.Overview.Health.Problems);
         foreach (var name in new[] { "orders-2", "orders-3" })
             (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
-        await shop.SaysAsync(Well);
+        await shop.WaitForHeadlineAsync(Healthy);
     });
 
     [Fact]
-    public void Two_voters_have_lost_their_memory() => Run(async shop =>
+    public void Two_voters_restart_without_their_state() => Run(async shop =>
     {
         await shop.StartOrdersAsync();
         await shop.WatchAsync();
@@ -222,7 +222,7 @@ public sealed class PreparedNetworkTests
         await shop.DelayAsync(8);
         foreach (var name in new[] { "orders-2", "orders-3" })
             (await shop.RestartAsync(name)).Collections.Map<string, int>("carts", WatchedShop.ThreeVoters);
-        var problem = await shop.SaysAsync("carts has lost its quorum: 2 of 3 voters have restarted without their state.");
+        var problem = await shop.WaitForHeadlineAsync("carts has lost its quorum: 2 of 3 voters have restarted without their state.");
         Assert.Contains("keep orders-1 running, and run 'mosaik cluster recover'", problem?.Fix, StringComparison.Ordinal);
     });
 
@@ -231,15 +231,15 @@ public sealed class PreparedNetworkTests
     {
         var maps = await shop.StartOrdersAsync(hasDisks: true);
         await shop.WatchAsync();
-        var victim = Enumerable.Range(1, 3).Last(i => shop[$"orders-{i}"].Local.Id != shop.Picture.Groups[0].Leader);
+        var victim = Enumerable.Range(1, 3).Last(i => shop[$"orders-{i}"].Local.Id != shop.Overview.Groups[0].Leader);
         var name = $"orders-{victim}";
         shop.Disks[name].Capacity = 0;
         for (var i = 0; i < 200 && maps[victim - 1].MissingVoters is null; i++)
             await maps[0].SetAsync(new string('x', 50_000) + i, i);
-        var problem = await shop.SaysAsync($"{name} is waiting to rejoin carts.");
+        var problem = await shop.WaitForHeadlineAsync($"{name} is waiting to rejoin carts.");
         Assert.Contains("free up space", problem?.Fix, StringComparison.Ordinal);
         shop.Disks[name].Capacity = long.MaxValue;
-        await shop.SaysAsync(Well);
+        await shop.WaitForHeadlineAsync(Healthy);
     });
 
     [Fact]
@@ -248,9 +248,9 @@ public sealed class PreparedNetworkTests
         (await shop.StartAsync("web-1")).Collections.MapReader<string, int>("settings");
         await shop.DelayAsync(10);
         await shop.WatchAsync();
-        Assert.StartsWith("If only readers are running, start a writer.", (await shop.SaysAsync("settings has no leader and cannot accept writes.", 0))?.Fix, StringComparison.Ordinal);
+        Assert.StartsWith("If only readers are running, start a writer.", (await shop.WaitForHeadlineAsync("settings has no leader and cannot accept writes.", 0))?.Fix, StringComparison.Ordinal);
         await (await shop.StartAsync("admin")).Collections.Map<string, int>("settings").When.Online();
-        await shop.SaysAsync(Well);
+        await shop.WaitForHeadlineAsync(Healthy);
     });
 
     [Fact]
@@ -260,10 +260,10 @@ public sealed class PreparedNetworkTests
         (await shop.StartAsync("audit-1")).Streams.Consume<string>("prices");
         await shop.WatchAsync();
         await prices.WriteAsync(100);
-        Assert.Equal("The messages from prices-1 do not match the consumer's type.", (await shop.SaysAsync("audit-1 cannot deserialize messages of prices."))?.Cause);
+        Assert.Equal("The messages from prices-1 do not match the consumer's type.", (await shop.WaitForHeadlineAsync("audit-1 cannot deserialize messages of prices."))?.Cause);
         await shop["audit-1"].DisposeAsync();
         (await shop.RestartAsync("audit-1")).Streams.Consume<byte>("prices");
-        await shop.SaysAsync(Well);
+        await shop.WaitForHeadlineAsync(Healthy);
     });
 
     [Fact]
@@ -273,7 +273,7 @@ public sealed class PreparedNetworkTests
         await shop.WatchAsync();
         var stranger = await shop.World.StartAsync("Shop");
         await Assert.ThrowsAsync<Mosaik.Discovery.DiscoveryException>(async () => await shop["web-1"].SyncWithAsync(stranger.Local.Address));
-        var problem = await shop.SaysAsync($"{stranger.Local.Id:S} uses a different network name.");
+        var problem = await shop.WaitForHeadlineAsync($"{stranger.Local.Id:S} uses a different network name.");
         Assert.StartsWith("It is a configured peer of web-1", problem?.Cause, StringComparison.Ordinal);
     });
 
@@ -282,37 +282,37 @@ public sealed class PreparedNetworkTests
     {
         await shop.StartOrdersAsync();
         await shop.WatchAsync();
-        shop.Cut(["laptop"], ["orders-2"]);
-        await shop.SaysAsync("orders-2 cannot be reached from this host.");
-        shop.Cut(["laptop"], ["orders-1", "orders-3"]);
-        await shop.SaysAsync("No node answers.");
+        shop.Partition(["laptop"], ["orders-2"]);
+        await shop.WaitForHeadlineAsync("orders-2 cannot be reached from this host.");
+        shop.Partition(["laptop"], ["orders-1", "orders-3"]);
+        await shop.WaitForHeadlineAsync("No node answers.");
         await shop.DelayAsync(330);
         Assert.Empty(shop["laptop"].Discovery.Catalog.Peers);
-        await shop.SaysAsync("No node answers.", 0);
+        await shop.WaitForHeadlineAsync("No node answers.", 0);
         shop.World.Heal();
-        await shop.SaysAsync(Well, 120);
+        await shop.WaitForHeadlineAsync(Healthy, 120);
     });
 
     [Fact]
-    public void Nodes_ask_each_other_only_while_somebody_watches() => Run(async shop =>
+    public void Nodes_probe_each_other_only_while_a_watcher_is_active() => Run(async shop =>
     {
         await shop.StartOrdersAsync();
         await shop.WatchAsync();
-        Assert.Equal(6, shop.Picture.Paths.Count);
+        Assert.Equal(6, shop.Overview.Paths.Count);
         await shop.Watcher.DisposeAsync();
         await shop.DelayAsync(10);
-        Assert.Empty((await shop.WatchAsync(new WatchSettings { Probes = false }, "late")).Paths);
+        Assert.Empty((await shop.WatchAsync(new WatchSettings { ProbesPeers = false }, "late")).Paths);
     });
 
     [Fact]
-    public void Who_found_no_place_among_those_that_are_asked_gets_that_of_one_who_leaves() => Run(async shop =>
+    public void A_node_beyond_the_polling_limit_is_polled_when_another_leaves() => Run(async shop =>
     {
         await shop.StartAsync("web-1");
         await shop.StartAsync("web-2");
         var first = Assert.Single((await shop.WatchAsync(new WatchSettings { MaxPolledNodes = 1 })).Nodes, static node => node.State == NodeState.Up);
         await shop[first.Name].DisposeAsync();
         await shop.DelayAsync(8);
-        Assert.Equal(NodeState.Up, Assert.Single(shop.Picture.Nodes).State);
+        Assert.Equal(NodeState.Up, Assert.Single(shop.Overview.Nodes).State);
     });
 
     private static void Run(Func<WatchedShop, Task> scenario)

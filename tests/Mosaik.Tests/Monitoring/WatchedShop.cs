@@ -25,7 +25,7 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
 
     public Watcher Watcher => _watcher ?? throw new InvalidOperationException("Nobody watches yet.");
 
-    public NetworkOverview Picture => Watcher.Overview;
+    public NetworkOverview Overview => Watcher.Overview;
 
     public Network this[string name] => _nodes[name].Node;
 
@@ -71,17 +71,17 @@ internal sealed class WatchedShop(ulong seed) : IDisposable
 
     /// <summary>Waits until the health headline equals <paramref name="sentence"/>.</summary>
     /// <returns>The worst problem; null = none.</returns>
-    public async Task<Problem?> SaysAsync(string sentence, double withinSeconds = 5)
+    public async Task<Problem?> WaitForHeadlineAsync(string sentence, double withinSeconds = 5)
     {
         var end = World.Time.GetUtcNow().AddSeconds(withinSeconds);
-        while (Picture.Health.Headline != sentence && World.Time.GetUtcNow() < end)
+        while (Overview.Health.Headline != sentence && World.Time.GetUtcNow() < end)
             await DelayAsync(0.1);
-        Assert.True(Picture.Health.Headline == sentence, $"Not \"{sentence}\", but:\n{Picture.Health.Headline}\n{string.Join('\n', Picture.Health.Problems)}");
-        return Picture.Health.Problems is [var worst, ..] ? worst : null;
+        Assert.True(Overview.Health.Headline == sentence, $"Not \"{sentence}\", but:\n{Overview.Health.Headline}\n{string.Join('\n', Overview.Health.Problems)}");
+        return Overview.Health.Problems is [var worst, ..] ? worst : null;
     }
 
     /// <summary>Blocks only the links between two sets of nodes.</summary>
-    public void Cut(string[] some, string[] others) => World.Links.Partition(some.Select(HostOf), others.Select(HostOf));
+    public void Partition(string[] some, string[] others) => World.Links.Partition(some.Select(HostOf), others.Select(HostOf));
 
     private IPAddress HostOf(string name) => this[name].Local.Endpoint.LocalAddresses[0].Address;
 

@@ -16,7 +16,7 @@ public sealed class AddressBookTests
         _book = new AddressBook { Catalog = peer => _catalog.GetValueOrDefault(peer, []) };
 
     [Fact]
-    public void Knows_nothing_of_a_stranger() => Assert.Empty(_book.Resolve(Alice, default));
+    public void An_unknown_peer_has_no_addresses() => Assert.Empty(_book.Resolve(Alice, default));
 
     [Fact]
     public void Resolves_live_paths_first_and_then_by_source()
@@ -50,7 +50,7 @@ public sealed class AddressBookTests
     }
 
     [Fact]
-    public void Recalled_addresses_live_for_five_minutes()
+    public void Retained_addresses_expire_after_five_minutes()
     {
         _catalog[Alice] = [Ip(1)];
         _book.RetainSigned(Alice, [Ip(1)], At(1)); // still in the catalog
@@ -63,7 +63,7 @@ public sealed class AddressBookTests
     }
 
     [Fact]
-    public void Mdns_lives_as_announced()
+    public void Mdns_addresses_use_the_announced_ttl_up_to_five_minutes()
     {
         _book.Add(Alice, AddressSource.Mdns, [Ip(1)], At(0), TimeSpan.FromSeconds(20));
         Assert.Single(_book.Resolve(Alice, At(19)));
@@ -73,7 +73,7 @@ public sealed class AddressBookTests
     }
 
     [Fact]
-    public void What_is_announced_on_the_local_network_replaces_what_was()
+    public void An_mdns_announcement_replaces_the_previous_one()
     {
         _book.Add(Alice, AddressSource.Gossip, [Ip(1)], At(0));
         _book.Add(Alice, AddressSource.Mdns, [Ip(2), Ip(3)], At(0));
@@ -89,7 +89,7 @@ public sealed class AddressBookTests
     }
 
     [Fact]
-    public void Signed_addresses_are_those_of_the_catalog_and_former_ones_after_them()
+    public void Current_signed_addresses_come_before_retained_ones()
     {
         _catalog[Alice] = [Ip(1), Ip(2)];
         Assert.Equal([Ip(1), Ip(2)], _book.Resolve(Alice, TimeSpan.FromDays(10)));
@@ -102,7 +102,7 @@ public sealed class AddressBookTests
     }
 
     [Fact]
-    public void Connections_count_while_open_and_ten_minutes_more()
+    public void A_connection_address_is_kept_until_ten_minutes_after_it_closes()
     {
         var endPoint = Ip(1);
         _book.OnConnected(Alice, endPoint, isDialler: false, At(0));
@@ -126,7 +126,7 @@ public sealed class AddressBookTests
     }
 
     [Fact]
-    public void Sixteen_addresses_per_hint_source_the_oldest_goes()
+    public void The_oldest_address_is_evicted_above_sixteen_per_hint_source()
     {
         for (var i = 1; i <= 20; i++)
             _book.Add(Alice, AddressSource.Gossip, [Ip(i)], At(i));
@@ -144,7 +144,7 @@ public sealed class AddressBookTests
     }
 
     [Fact]
-    public void Ten_thousand_peers_from_hints_the_least_recently_updated_goes()
+    public void The_least_recently_updated_hinted_peer_is_evicted_above_ten_thousand()
     {
         _book.Add(Peer(-1), AddressSource.Explicit, [Ip(1)], At(0));
         _catalog[Peer(-2)] = [Ip(1)];
@@ -169,7 +169,7 @@ public sealed class AddressBookTests
     }
 
     [Fact]
-    public void What_has_expired_is_swept()
+    public void Expired_addresses_are_swept()
     {
         for (var i = 0; i < 100; i++)
             _book.Add(Peer(i), AddressSource.Gossip, [Ip(1)], At(0));
@@ -182,7 +182,7 @@ public sealed class AddressBookTests
     }
 
     [Fact]
-    public void What_has_expired_is_swept_after_many_changes_too()
+    public void Many_changes_also_trigger_a_sweep()
     {
         for (var i = 0; i < 100; i++)
             _book.Add(Peer(i), AddressSource.Gossip, [Ip(1)], At(1));
@@ -195,7 +195,7 @@ public sealed class AddressBookTests
     }
 
     [Fact]
-    public void What_cannot_be_dialled_is_left_out()
+    public void Undialable_addresses_are_ignored()
     {
         _book.Add(
             Alice,

@@ -8,7 +8,7 @@ namespace Mosaik.Tests.Networking;
 public sealed class AddressFinderTests
 {
     [Fact]
-    public void On_another_network_the_address_is_asked_for_anew()
+    public void The_external_address_is_queried_again_after_a_network_change()
     {
         using var world = new LinkWorld();
         IPEndPoint atHome = IPEndPoint.Parse("198.51.100.1:5"), elsewhere = IPEndPoint.Parse("203.0.113.1:6");
@@ -52,7 +52,7 @@ public sealed class AddressFinderTests
     [InlineData("203.0.113.1:5, 203.0.113.1:7 by 198.51.100.1", "203.0.113.1:5 Symmetric")]
     [InlineData("203.0.113.1:5, 203.0.113.1:9 by 198.51.100.1", "203.0.113.1:5 EndpointIndependent")]
     [InlineData("203.0.113.1:5, 192.168.1.1:5 by 203.0.113.1", "203.0.113.1:5 EndpointIndependent")] // by a hairpin
-    public void What_others_see_tells_of_the_router(string answers, string? expected)
+    public void Observed_addresses_reveal_the_NAT_behavior(string answers, string? expected)
     {
         var view = NatObservation.Of(
             [.. answers.Split(", ").Select(static a => a.Split(" by ")).Select(static a => (IPEndPoint.Parse(a[0]), a.Length > 1 ? IPAddress.Parse(a[1]) : null))],

@@ -34,7 +34,7 @@ public sealed class AlarmTests : IAsyncDisposable
     }
 
     [Fact]
-    public void A_part_of_a_millisecond_is_a_whole_one_and_what_is_overdue_rings_at_once()
+    public void Delays_round_up_to_a_millisecond_and_overdue_alarms_fire_immediately()
     {
         _alarm.Set(TimeSpan.FromMicroseconds(1), TimeSpan.Zero);
         _time.Advance(TimeSpan.FromMilliseconds(0.999));
@@ -47,7 +47,7 @@ public sealed class AlarmTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_is_due_in_a_year_can_be_set()
+    public async Task An_alarm_can_be_set_a_year_ahead()
     {
         await using var alarm = new Alarm(TimeProvider.System, static () => { });
         alarm.Set(TimeSpan.FromDays(365), TimeSpan.Zero);

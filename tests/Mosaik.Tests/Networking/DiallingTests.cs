@@ -30,13 +30,13 @@ public sealed class DiallingTests
     }
 
     [Fact]
-    public void A_peer_that_comes_by_itself_is_dialled_anew_once_a_minute()
+    public void Inbound_contact_resets_the_dial_budget_at_most_once_a_minute()
     {
         var budget = new DialBudget();
         var dials = new List<double>();
         for (var at = 0.0; at < 120; at++)
         {
-            budget.OnSeen(Alice, At(at)); // and never answers
+            budget.OnInboundConnection(Alice, At(at)); // and never answers
             for (; budget.GetPeerDelay(Alice, At(at)) == TimeSpan.Zero; dials.Add(at))
                 budget.Reserve(Alice, At(at));
         }
@@ -46,26 +46,26 @@ public sealed class DiallingTests
     }
 
     [Fact]
-    public void Dials_that_wait_go_on_when_one_is_answered()
+    public void Throttled_dials_resume_after_a_success()
     {
         using var world = new LinkWorld();
         var begun = new List<double>();
         world.Run(async () =>
         {
-            var turns = new DialThrottle(world.Scheduler.TimeProvider, world.Scheduler);
+            var throttle = new DialThrottle(world.Scheduler.TimeProvider, world.Scheduler);
             using var end = new CancellationTokenSource(At(10), world.Scheduler.TimeProvider);
-            var dials = Enumerable.Range(0, 40).Select(_ => DialAsync(turns, end.Token)).ToArray();
+            var dials = Enumerable.Range(0, 40).Select(_ => DialAsync(throttle, end.Token)).ToArray();
             await Task.Delay(At(9.5), world.Scheduler.TimeProvider);
-            turns.OnSuccess(Alice);
+            throttle.OnSuccess(Alice);
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(dials));
         });
 
         // At 8 s, the remaining dials have waited too long to use a new token.
         Assert.Equal([.. Enumerable.Repeat(0.0, 15), 4, .. Enumerable.Repeat(9.5, 15)], begun);
 
-        async Task DialAsync(DialThrottle turns, CancellationToken end)
+        async Task DialAsync(DialThrottle throttle, CancellationToken end)
         {
-            await turns.WaitAsync(Alice, end);
+            await throttle.WaitAsync(Alice, end);
             begun.Add(world.Scheduler.Now.TotalSeconds);
         }
     }
@@ -82,7 +82,7 @@ public sealed class DiallingTests
     }
 
     [Fact]
-    public void Dialling_anew_leaves_enough_for_other_dials()
+    public void Redials_leave_budget_for_other_dials()
     {
         var budget = new DialBudget();
         Assert.Equal(19, Enumerable.Range(0, 20).Count(i => budget.TryReserveAdditional(Alice, At(i))));
@@ -125,7 +125,7 @@ public sealed class DiallingTests
     [InlineData("192.169.0.1", false), InlineData("169.254.1.1", true), InlineData("100.64.0.1", true)]
     [InlineData("100.128.0.1", false), InlineData("127.0.0.1", true), InlineData("::1", true)]
     [InlineData("fe80::1", true), InlineData("fc00::1", true), InlineData("2001:db8::1", false), InlineData("8.8.8.8", false)]
-    public void Knows_what_is_private(string address, bool expected) =>
+    public void Private_addresses_are_recognized(string address, bool expected) =>
         Assert.Equal(expected, DialOrder.IsPrivate(IPAddress.Parse(address)));
 
     private static TimeSpan At(double seconds) => TimeSpan.FromSeconds(seconds);

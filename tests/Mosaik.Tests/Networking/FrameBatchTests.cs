@@ -29,7 +29,7 @@ public sealed class FrameBatchTests
     }
 
     [Fact]
-    public void What_was_written_is_given_back_and_the_batch_begins_again()
+    public void Release_returns_the_frames_and_resets_the_batch()
     {
         var (first, second) = (FrameOf(1), FrameOf(2));
         _batch.Add(first);

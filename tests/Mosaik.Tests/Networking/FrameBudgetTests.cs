@@ -32,7 +32,7 @@ public sealed class FrameBudgetTests : IDisposable
     });
 
     [Fact]
-    public void A_peer_has_one_permit_and_holds_up_nobody_else() => _world.Run(async () =>
+    public void A_peer_gets_one_permit_at_a_time_and_does_not_block_others() => _world.Run(async () =>
     {
         var budget = new FrameBudget(100, _world.Scheduler);
         var first = await budget.AcquireAsync(Peers[0], 10, default);
@@ -82,7 +82,7 @@ public sealed class FrameBudgetTests : IDisposable
     });
 
     [Fact]
-    public void A_permit_without_progress_ends_with_its_link() => _world.Run(async () =>
+    public void A_stalled_frame_closes_its_link_and_releases_its_permit() => _world.Run(async () =>
     {
         var (client, server) = await _world.OpenAsync(WireProtocol.Streams);
         server.Receiver.MaxPayload = 64 * 1024 * 1024;

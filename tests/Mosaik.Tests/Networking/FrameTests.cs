@@ -56,7 +56,7 @@ public sealed class FrameTests
     [InlineData(0xFFFFFFFFu, int.MaxValue, false)]
     [InlineData(0u, 0, true)]
     [InlineData(1u, 0, false)]
-    public void The_claim_is_compared_with_the_limit_as_soon_as_the_header_is_there(uint claim, int limit, bool allowed)
+    public void The_claimed_length_is_checked_as_soon_as_the_header_arrives(uint claim, int limit, bool allowed)
     {
         using var buffer = new FrameBuffer();
         var header = new byte[4];

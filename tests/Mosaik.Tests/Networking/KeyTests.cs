@@ -43,7 +43,7 @@ public sealed class KeyTests : IDisposable
 
         await using var listener = Listen(a);
         Assert.Equal(42, await AskAsync(b, a));
-        Assert.Equal(a.Local.Id, (await FiguresAsync(b, a)).Peer);
+        Assert.Equal(a.Local.Id, (await StatusAsync(b, a)).Peer);
 
         // This protocol closes as soon as it has a connection.
         var asking = await b.Local.AuthenticatedTransport.ConnectAsync(a.Local.Id, a.Local.Address.Addresses, WireProtocol.Address.Alpn);
@@ -53,30 +53,30 @@ public sealed class KeyTests : IDisposable
 
     [Theory]
     [InlineData(null, "has no network key"), InlineData(Other, "has a different network key")]
-    public void Who_knows_all_ids_but_not_the_key_gets_nothing_and_is_told_why(string? key, string problem) => _world.Run(async () =>
+    public void A_node_without_the_key_is_denied_everything_with_a_clear_error(string? key, string problem) => _world.Run(async () =>
     {
         var log = new ListLogger();
-        var (member, stranger) = (await StartAsync(Key, log: log), await StartAsync(key));
+        var (member, outsider) = (await StartAsync(Key, log: log), await StartAsync(key));
         await using var ours = member.Streams.Produce<string>();
         await using var heard = member.Streams.Consume<int>();
         await using var stock = member.Collections.Map<string, int>("stock");
         await using var listener = Listen(member);
         await stock.SetAsync("apples", 3);
-        await using var overheard = stranger.Streams.Consume<string>();
-        await using var theirs = stranger.Streams.Produce<int>();
-        await using var copy = stranger.Collections.Map<string, int>("stock");
-        await using var lure = Listen(stranger);
+        await using var overheard = outsider.Streams.Consume<string>();
+        await using var theirs = outsider.Streams.Produce<int>();
+        await using var copy = outsider.Collections.Map<string, int>("stock");
+        await using var lure = Listen(outsider);
 
-        var refusal = await Assert.ThrowsAsync<DiscoveryException>(async () => await stranger.SyncWithAsync(member.Local.Address));
+        var refusal = await Assert.ThrowsAsync<DiscoveryException>(async () => await outsider.SyncWithAsync(member.Local.Address));
         Assert.Contains(key is null ? "need the same one" : "Set the same network key", refusal.Message, StringComparison.Ordinal);
-        var failure = await Assert.ThrowsAsync<DiscoveryException>(async () => await member.SyncWithAsync(stranger.Local.Address));
+        var failure = await Assert.ThrowsAsync<DiscoveryException>(async () => await member.SyncWithAsync(outsider.Local.Address));
         Assert.Contains(problem, failure.Message, StringComparison.Ordinal);
         await _world.DelayAsync(TimeSpan.FromSeconds(30));
-        Assert.Equal((0, 0), (member.Discovery.Catalog.PeersCount, stranger.Discovery.Catalog.PeersCount));
+        Assert.Equal((0, 0), (member.Discovery.Catalog.PeersCount, outsider.Discovery.Catalog.PeersCount));
 
         // Even with each other's entries, which name all streams and groups.
-        Assert.True(await stranger.Discovery.FeedAsync(member.Discovery.Me));
-        Assert.True(await member.Discovery.FeedAsync(stranger.Discovery.Me));
+        Assert.True(await outsider.Discovery.FeedAsync(member.Discovery.Me));
+        Assert.True(await member.Discovery.FeedAsync(outsider.Discovery.Me));
         await copy.SetAsync("pears", 1);
         await _world.DelayAsync(TimeSpan.FromSeconds(30));
         Assert.False(ours.When.Subscribed().IsMet);
@@ -84,10 +84,10 @@ public sealed class KeyTests : IDisposable
         Assert.Equal(["apples"], stock.Keys);
         Assert.Equal(["pears"], copy.Keys);
         Assert.Empty(member.Discovery.Driver.Neighbors);
-        await Assert.ThrowsAsync<LinkException>(() => AskAsync(stranger, member));
-        await Assert.ThrowsAsync<LinkException>(() => AskAsync(member, stranger));
-        await Assert.ThrowsAsync<LinkException>(() => FiguresAsync(stranger, member));
-        await Assert.ThrowsAsync<LinkException>(async () => await stranger.Discovery.PingAsync(member.Local.Address));
+        await Assert.ThrowsAsync<LinkException>(() => AskAsync(outsider, member));
+        await Assert.ThrowsAsync<LinkException>(() => AskAsync(member, outsider));
+        await Assert.ThrowsAsync<LinkException>(() => StatusAsync(outsider, member));
+        await Assert.ThrowsAsync<LinkException>(async () => await outsider.Discovery.PingAsync(member.Local.Address));
         Assert.InRange(log.Lines.Count(line => line.Id == 1060 && line.Text.Contains(problem, StringComparison.Ordinal)), 1, 2);
     });
 
@@ -111,7 +111,7 @@ public sealed class KeyTests : IDisposable
     public void An_acceptor_has_to_prove_the_key_too() => _world.Run(async () =>
     {
         var member = await StartAsync(Key);
-        await using var echo = Bare();
+        await using var echo = CreateRawTransport();
         echo.SetAcceptedAlpn([WireProtocol.Sync.Alpn]);
         var sync = member.SyncWithAsync(new EndpointAddress(echo.LocalId, [new TransportAddress.Ip(echo.LocalAddresses[0])])).AsTask();
 
@@ -144,10 +144,10 @@ public sealed class KeyTests : IDisposable
     }
 
     [Fact]
-    public void Connections_that_prove_nothing_are_bounded_and_keep_no_member_out() => _world.Run(async () =>
+    public void Unauthenticated_connections_are_bounded_and_do_not_lock_out_members() => _world.Run(async () =>
     {
         var (a, b) = (await StartAsync(Key), await StartAsync(Key));
-        await using var idler = Bare();
+        await using var idler = CreateRawTransport();
         var idle = new List<ITransportConnection>();
         while (idle.Count < KeyedTransport.MaxUnauthenticated + 64)
         {
@@ -167,7 +167,7 @@ public sealed class KeyTests : IDisposable
     [InlineData("'sesame, long enough'", null, "Key cannot be used: The value is enclosed in quotation marks")]
     [InlineData(Key, "sesame", "PreviousKey cannot be used")]
     [InlineData(null, Key, "PreviousKey is set, but Key is not")]
-    public void A_key_that_cannot_work_is_refused_and_not_shown(string? key, string? previous, string problem)
+    public void An_invalid_key_is_rejected_without_being_revealed(string? key, string? previous, string problem)
     {
         var options = new NetworkOptions { Key = key, PreviousKey = previous };
         var error = Assert.Throws<MosaikConfigurationException>(options.Validate);
@@ -183,7 +183,7 @@ public sealed class KeyTests : IDisposable
         await using var second = await Network.StartAsync(id, options with { Key = Key, Peers = [$"dns:{first.Local.Address.EndPoints.Single()}"] });
         await using var producer = first.Streams.Produce<string>();
         await using var consumer = second.Streams.Consume<string>();
-        await producer.When.Subscribed().WaitAsync().AsTask().WaitAsync(BusyMachine.Patience);
+        await producer.When.Subscribed().WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout);
         Assert.Equal(first.Local.Id, await first.Local.Endpoint.IdentifyAsync(first.Local.Address.EndPoints.Single(), WireProtocol.Ping.Alpn));
 
         await using var open = await Network.StartAsync(id, options);
@@ -204,7 +204,7 @@ public sealed class KeyTests : IDisposable
         return await link.ReceiveAsync();
     }
 
-    private static async Task<Mosaik.Monitoring.NodeFigures> FiguresAsync(Network from, Network to)
+    private static async Task<Mosaik.Monitoring.NodeFigures> StatusAsync(Network from, Network to)
     {
         var client = new StatusClient(from.Local);
         await using var link = await client.OpenAsync(to.Local.Id, default);
@@ -214,7 +214,7 @@ public sealed class KeyTests : IDisposable
     private Task<Network> StartAsync(string? key, string? previous = null, ListLogger? log = null) =>
         _world.StartAsync(configure: options => options with { Key = key, PreviousKey = previous, LoggerFactory = log });
 
-    private ITransport Bare() => _world.Transports.CreateTransport(new TransportOptions
+    private ITransport CreateRawTransport() => _world.Transports.CreateTransport(new TransportOptions
     {
         SecretKey = SecretKey.FromText("no node"),
         TimeProvider = _world.Scheduler.TimeProvider,

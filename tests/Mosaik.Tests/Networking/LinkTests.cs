@@ -16,7 +16,7 @@ public sealed class LinkTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void Messages_arrive_in_both_directions_and_the_lengths_are_told() => _world.Run(async () =>
+    public void Messages_arrive_in_both_directions_and_sends_return_the_length() => _world.Run(async () =>
     {
         var (client, server) = await _world.OpenAsync();
         Assert.Equal(3, await server.SendRawAsync("abc"u8.ToArray()));
@@ -126,7 +126,7 @@ public sealed class LinkTests : IDisposable
     });
 
     [Fact]
-    public void A_message_above_the_own_limit_is_refused_before_a_byte_is_written() => _world.Run(async () =>
+    public void A_message_above_the_local_limit_is_rejected_before_any_write() => _world.Run(async () =>
     {
         var (client, server) = await _world.OpenAsync();
         client.Sender.MaxPayload = 10;
@@ -339,7 +339,7 @@ public sealed class LinkTests : IDisposable
     });
 
     [Fact]
-    public void A_stopping_node_is_told_as_such() => _world.Run(async () =>
+    public void A_stopping_node_causes_NetworkClosedException() => _world.Run(async () =>
     {
         var (client, _) = await _world.OpenAsync(clientOwner: _world.ClientContext.Termination);
         var receiving = client.ReceiveAsync().AsTask();
@@ -397,7 +397,7 @@ public sealed class LinkTests : IDisposable
     });
 
     [Fact]
-    public void Progress_keeps_a_step_alive_and_its_lack_ends_it() => _world.Run(async () =>
+    public void Progress_resets_the_stall_timeout() => _world.Run(async () =>
     {
         var (client, server) = await _world.OpenAsync(WireProtocol.Sync);
         async Task Trickle()
@@ -495,7 +495,7 @@ public sealed class LinkTests : IDisposable
     });
 
     [Fact]
-    public void Nothing_is_left_behind()
+    public void No_connection_or_timer_leaks()
     {
         _world.Run(async () =>
         {

@@ -84,7 +84,7 @@ public sealed class NetworkTests : IDisposable
     [InlineData("https://relay.example/", "https://relay.example/")]
     [InlineData("https://Relay.example:443", "https://relay.example/")]
     [InlineData("http://10.0.0.1:3340", "http://10.0.0.1:3340/")]
-    public void Relays_are_written_in_any_way_and_published_in_one(string written, string published)
+    public void Relay_urls_are_normalized(string written, string published)
     {
         var options = new NetworkOptions { Relay = RelayMode.Custom(written) };
         options.Validate();
@@ -139,7 +139,7 @@ public sealed class NetworkTests : IDisposable
     });
 
     [Fact]
-    public void Steps_come_in_order_up_and_down() => Run(async () =>
+    public void Subsystems_start_in_order_and_are_disposed_in_reverse() => Run(async () =>
     {
         var steps = new List<string>();
         var network = await Start(n => [new Subsystem("a", steps, n), new Subsystem("b", steps, n)]);
@@ -267,7 +267,7 @@ public sealed class NetworkTests : IDisposable
     });
 
     [Fact]
-    public void Aborting_says_no_goodbye_and_cuts_a_leave_short() => Run(async () =>
+    public void Abort_skips_or_interrupts_the_graceful_leave() => Run(async () =>
     {
         var steps = new List<string>();
         var network = await Start(n =>
@@ -312,7 +312,7 @@ public sealed class NetworkTests : IDisposable
     }
 
     [Fact]
-    public void A_failed_part_stops_the_node_with_the_cause() => Run(async () =>
+    public void A_failed_subsystem_stops_the_node_with_the_cause() => Run(async () =>
     {
         var steps = new List<string>();
         var network = await Start(n => [new Subsystem("a", steps, n)]);
@@ -332,7 +332,7 @@ public sealed class NetworkTests : IDisposable
     public void Without_an_address_the_start_returns_after_the_timeout_and_announcing_waits() => Run(async () =>
     {
         var steps = new List<string>();
-        var transport = new HomelessTransport();
+        var transport = new ChangingAddressTransport();
         var before = _scheduler.Now;
         var network = await Network.StartAsync(
             App, Options() with { TransportFactory = transport.Bind }, n => [new Subsystem("a", steps, n)], default);
@@ -342,18 +342,18 @@ public sealed class NetworkTests : IDisposable
         Assert.Contains(_log.Lines, l => l.Id == 1005);
         EndpointAddress? told = null;
         network.Local.AddressChanged = a => told = a;
-        transport.Appear(new IPEndPoint(IPAddress.Parse("192.168.1.2"), 5));
+        transport.SetAddresses(new IPEndPoint(IPAddress.Parse("192.168.1.2"), 5));
         await network.OnlineAsync();
         Assert.Equal(network.Local.Address, told);
         await Task.Delay(TimeSpan.FromMilliseconds(1), _scheduler.TimeProvider);
         Assert.Equal(["a starts", "a online"], steps);
-        transport.Appear();
+        transport.SetAddresses();
         Assert.False(network.Local.IsOnline);
         await network.DisposeAsync();
     });
 
     [Fact]
-    public void A_taken_address_is_named() => Run(async () =>
+    public void A_bind_failure_reports_the_address_in_use() => Run(async () =>
     {
         var endPoint = new IPEndPoint(IPAddress.Parse("10.1.0.77"), 4000);
         await using var first = await Network.StartAsync(App, Options() with { BindAddresses = [endPoint] });
@@ -437,7 +437,7 @@ public sealed class NetworkTests : IDisposable
     }
 
     /// <summary>A transport on a machine whose addresses come and go.</summary>
-    private sealed class HomelessTransport : ITransport
+    private sealed class ChangingAddressTransport : ITransport
     {
         private TransportOptions? _options;
         private Completion? _closed;
@@ -450,14 +450,14 @@ public sealed class NetworkTests : IDisposable
 
         public IReadOnlyList<IPEndPoint> LocalAddresses { get; private set; } = [];
 
-        public HomelessTransport Bind(TransportOptions options)
+        public ChangingAddressTransport Bind(TransportOptions options)
         {
             _options = options;
             _closed = new Completion(options.Scheduler);
             return this;
         }
 
-        public void Appear(params IPEndPoint[] addresses)
+        public void SetAddresses(params IPEndPoint[] addresses)
         {
             LocalAddresses = addresses;
             LocalAddressesChanged?.Invoke(this, EventArgs.Empty);

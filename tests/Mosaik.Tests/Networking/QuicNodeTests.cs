@@ -31,12 +31,12 @@ public sealed class QuicNodeTests
     [Theory]
     [InlineData("0.0.0.0:1 [::]:2", "10.0.0.1:1 [fd00::1]:2"), InlineData("[::]:2 127.0.0.1:1", "[fd00::1]:2 127.0.0.1:1")]
     [InlineData("[::]:2", "10.0.0.1:2 [fd00::1]:2"), InlineData("0.0.0.0:1", "10.0.0.1:1")]
-    public void A_node_tells_only_addresses_where_it_listens(string bound, string told) => Assert.Equal(
-        told.Split(' ').Select(static e => IPEndPoint.Parse(e)),
+    public void A_node_publishes_only_addresses_it_listens_on(string bound, string published) => Assert.Equal(
+        published.Split(' ').Select(static e => IPEndPoint.Parse(e)),
         QuicTransport.ExpandWildcards([.. bound.Split(' ').Select(static e => IPEndPoint.Parse(e))], [IPAddress.Parse("10.0.0.1"), IPAddress.Parse("fd00::1")]));
 
     [Fact]
-    public async Task A_network_interface_that_is_not_there_is_told()
+    public async Task An_unknown_network_interface_is_logged()
     {
         var log = new ListLogger();
         await using var network = await Network.StartAsync(App, new NetworkOptions
@@ -105,12 +105,12 @@ public sealed class QuicNodeTests
         var link = await client.Local.OpenLinkAsync(WireProtocol.Ping, server.Local.Address, default, default);
         await link.SendRawAsync(default);
         await link.ReceiveAsync();
-        world.Cut();
+        world.Partition();
         await world.DelayAsync(15);
         world.Net.Links.Heal();
         await link.SendRawAsync("again"u8.ToArray());
         Assert.Equal("again"u8.ToArray(), (await link.ReceiveAsync()).ToArray());
-        world.Cut();
+        world.Partition();
         var before = world.Scheduler.Now;
         var error = await Assert.ThrowsAsync<LinkException>(async () => await link.ReceiveAsync());
         Assert.Null(error.RemoteCode);
@@ -133,7 +133,7 @@ public sealed class QuicNodeTests
     });
 
     [Fact]
-    public void Nothing_is_left_behind_and_the_run_repeats()
+    public void No_timer_leaks_and_the_run_is_deterministic()
     {
         var first = Once();
         Assert.Equal(first, Once());
@@ -205,7 +205,7 @@ public sealed class QuicNodeTests
     }
 
     [Fact]
-    public async Task A_taken_udp_port_is_named()
+    public async Task A_bind_failure_reports_the_udp_port_in_use()
     {
         await using var first = await Network.StartAsync(
             App, new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
@@ -239,7 +239,7 @@ public sealed class QuicNodeTests
 
         public ValueTask<Network> StartAsync() => Network.StartAsync(App, Options());
 
-        public void Cut() => Net.Links.Partition([_hosts[0].Address], [_hosts[1].Address]);
+        public void Partition() => Net.Links.Partition([_hosts[0].Address], [_hosts[1].Address]);
 
         public async Task DelayAsync(double seconds) =>
             await Task.Delay(TimeSpan.FromSeconds(seconds), Scheduler.TimeProvider);

@@ -42,7 +42,7 @@ public sealed class RouterTests : IDisposable
     });
 
     [Fact]
-    public void A_third_ping_connection_waits_for_a_place() => _world.Run(async () =>
+    public void A_third_ping_connection_waits_for_a_slot() => _world.Run(async () =>
     {
         Start(WireProtocol.Ping);
         var first = await DialAsync(WireProtocol.Ping.Alpn);
@@ -61,7 +61,7 @@ public sealed class RouterTests : IDisposable
     });
 
     [Fact]
-    public void A_connection_that_finds_no_place_in_time_is_closed_with_102() => _world.Run(async () =>
+    public void A_connection_that_gets_no_slot_in_time_is_closed_with_102() => _world.Run(async () =>
     {
         Start(WireProtocol.Ping);
         await DialAsync(WireProtocol.Ping.Alpn);
@@ -109,7 +109,7 @@ public sealed class RouterTests : IDisposable
     });
 
     [Fact]
-    public void Connections_of_one_moment_take_the_places_of_different_ones() => _world.Run(async () =>
+    public void Simultaneous_connections_evict_different_connections() => _world.Run(async () =>
     {
         var slots = new ConnectionSlots(WireProtocol.Announce, _world.Scheduler);
         var entered = new List<ITransportConnection>();
@@ -123,7 +123,7 @@ public sealed class RouterTests : IDisposable
     });
 
     [Fact]
-    public void A_peer_without_a_connection_is_refused_when_others_have_all_places() => _world.Run(async () =>
+    public void A_new_peer_is_rejected_when_all_slots_are_in_use() => _world.Run(async () =>
     {
         Start(WireProtocol.Traces);
         for (var i = 0; i < WireProtocol.Traces.ConnectionsInTotal; i++)
@@ -161,7 +161,7 @@ public sealed class RouterTests : IDisposable
     });
 
     [Fact]
-    public void Stopping_ends_what_is_served_and_leaves_no_task() => _world.Run(async () =>
+    public void Stopping_closes_all_connections_and_leaks_no_task() => _world.Run(async () =>
     {
         Start(WireProtocol.Ping, WireProtocol.Streams);
         var connections = new List<ITransportConnection>();

@@ -36,7 +36,7 @@ public sealed class SharedFrameTests
     }
 
     [Fact]
-    public void A_codec_without_end_is_stopped_soon_after_the_limit()
+    public void A_runaway_codec_is_stopped_soon_after_the_limit()
     {
         var frame = new FramePool().Rent();
         frame.MaxPayload = 100_000;
@@ -53,7 +53,7 @@ public sealed class SharedFrameTests
     }
 
     [Fact]
-    public void What_no_array_can_hold_is_refused_rather_than_given_less()
+    public void A_request_above_the_maximum_array_size_throws()
     {
         var frame = new FramePool().Rent();
         Assert.Throws<InvalidOperationException>(() => frame.GetSpan(int.MaxValue).Length);
@@ -80,7 +80,7 @@ public sealed class SharedFrameTests
     }
 
     [Fact]
-    public void A_pool_keeps_no_more_frames_than_it_may_and_gives_them_out_again()
+    public void A_pool_reuses_frames_up_to_its_limit()
     {
         var pool = new FramePool(maxFrames: 2);
         var first = Enumerable.Range(0, 3).Select(_ => pool.Rent()).ToArray();

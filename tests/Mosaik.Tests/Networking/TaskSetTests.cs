@@ -19,7 +19,7 @@ public sealed class TaskSetTests
     private void Run(Func<Task> body) => _scheduler.Run(body, 100 * Second, "the test");
 
     [Fact]
-    public void The_end_is_that_of_the_last_one_also_of_one_that_another_has_started() => Run(async () =>
+    public void WhenEmpty_also_waits_for_tasks_started_by_other_tasks() => Run(async () =>
     {
         await _tasks.WhenEmptyAsync();
         _tasks.Start(() => DelayAsync(2 * Second));
@@ -37,7 +37,7 @@ public sealed class TaskSetTests
     });
 
     [Fact]
-    public void One_that_fails_although_it_must_not_is_told_to_who_waits() => Run(async () =>
+    public void A_task_failure_is_rethrown_to_the_waiter() => Run(async () =>
     {
         _tasks.Start(() => throw new InvalidDataException("at once"));
         await Assert.ThrowsAsync<InvalidDataException>(async () => await _tasks.WhenEmptyAsync());

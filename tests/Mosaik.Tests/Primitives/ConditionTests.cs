@@ -81,7 +81,7 @@ public sealed class ConditionTests
     }
 
     [Fact]
-    public async Task The_opposite_waits_for_falls()
+    public async Task A_negated_condition_waits_for_the_change_to_false()
     {
         var source = new ConditionSource(met: true);
         var gone = source.Condition.Not();
@@ -94,7 +94,7 @@ public sealed class ConditionTests
     }
 
     [Fact]
-    public async Task Waits_fail_when_the_thing_is_gone_but_deliver_what_is_left()
+    public async Task After_the_source_fails_waits_consume_remaining_transitions_and_then_throw()
     {
         var source = new ConditionSource();
         var online = source.Condition;
@@ -114,7 +114,7 @@ public sealed class ConditionTests
     }
 
     [Fact]
-    public async Task A_pending_wait_fails_when_the_thing_is_gone()
+    public async Task A_pending_wait_throws_when_the_source_fails()
     {
         var source = new ConditionSource();
         var wait = source.Condition.WaitAsync();

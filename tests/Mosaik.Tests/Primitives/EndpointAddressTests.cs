@@ -25,7 +25,7 @@ public sealed class EndpointAddressTests
     }
 
     [Fact]
-    public void Null_is_refused_as_that_of_other_types_is() =>
+    public void Encoding_null_throws() =>
         Assert.Throws<PostcardEncodeException>(() => PostcardSerializer.Default.Encode<EndpointAddress>(null!));
 
     [Fact]
@@ -66,7 +66,7 @@ public sealed class EndpointAddressTests
     [InlineData("172.15.0.1", false), InlineData("172.16.0.1", true), InlineData("172.31.0.1", true)]
     [InlineData("172.32.0.1", false), InlineData("100.63.0.1", false), InlineData("100.64.0.1", true)]
     [InlineData("169.254.0.1", true), InlineData("fd00::1", true), InlineData("2001:db8::1", false)]
-    public void Half_of_the_room_is_for_private_addresses(string address, bool isPrivate)
+    public void Half_of_the_slots_are_reserved_for_private_addresses(string address, bool isPrivate)
     {
         // Added to 16 public candidates, a private address is published and a 17th public address is not.
         IEnumerable<TransportAddress> others = Enumerable.Range(1, 16).Select(static i => Ip($"9.9.9.{i}:1"));
@@ -77,7 +77,7 @@ public sealed class EndpointAddressTests
     }
 
     [Fact]
-    public void The_first_ones_are_of_most_use()
+    public void Earlier_candidates_have_priority()
     {
         IEnumerable<TransportAddress> candidates = Enumerable.Range(1, 20).Select(static i => Ip($"172.{16 + (i % 16)}.{i}.1:1"));
         TransportAddress lan = Ip("192.168.1.5:1"); // last in wire order
@@ -146,7 +146,7 @@ public sealed class EndpointAddressTests
     [InlineData(" ID @ 10.0.0.1:7001, 10.0.0.2:7001,\r\n", "ID@10.0.0.1:7001,10.0.0.2:7001")]
     [InlineData("ID@http://10.0.0.1:3340", "ID@http://10.0.0.1:3340/")]
     [InlineData("ID@0.0.0.0:1,10.0.0.1:1", "ID@0.0.0.0:1,10.0.0.1:1")]
-    public async Task Text_is_read_as_it_is_meant(string text, string meant)
+    public async Task Parsing_normalizes_case_spaces_and_urls(string text, string meant)
     {
         var id = SecretKey.FromSecret("meant").PeerId.ToString();
         (text, meant) = (text.Replace("ID", id.ToUpperInvariant(), StringComparison.Ordinal), meant.Replace("ID", id, StringComparison.Ordinal));
@@ -157,7 +157,7 @@ public sealed class EndpointAddressTests
     [Theory]
     [InlineData("@0.0.0.0:7001", "is a wildcard address"), InlineData("@[::]:7001", "is a wildcard address")]
     [InlineData("@10.0.0.1\r:7001", "10.0.0.1\\u000D:7001"), InlineData("@", "'' is not")]
-    public void What_is_wrong_with_a_text_can_be_seen_in_the_message(string addresses, string told)
+    public void A_parse_error_describes_the_problem(string addresses, string told)
     {
         var text = SecretKey.FromText("meant").PeerId + addresses;
         Assert.Contains(told, Assert.Throws<FormatException>(() => EndpointAddress.Parse(text)).Message, StringComparison.Ordinal);

@@ -43,7 +43,7 @@ public sealed class ExponentialBackoffTests
     }
 
     [Fact]
-    public void Nonsense_is_refused()
+    public void Out_of_range_options_are_rejected()
     {
         Assert.Throws<ArgumentOutOfRangeException>(() => new ExponentialBackoff { Initial = TimeSpan.Zero });
         Assert.Throws<ArgumentOutOfRangeException>(() => new ExponentialBackoff { Multiplier = 0.9 });

@@ -25,7 +25,7 @@ public sealed class HostNameTests
     [InlineData("ID@0.0.0.0:7001", "is a wildcard address, which can be bound but not connected to")]
     [InlineData("ID@[::]:7001", "is a wildcard address, which can be bound but not connected to")]
     [InlineData("ID@", "'' is not HOST:PORT")]
-    public async Task What_is_wrong_is_said_before_anything_is_looked_up(string text, string problem)
+    public async Task Syntax_errors_are_reported_before_any_lookup(string text, string problem)
     {
         text = text.Replace("ID", Id.ToString(), StringComparison.Ordinal);
         Assert.False(EndpointAddress.IsResolvable(text, out var said));
@@ -40,5 +40,5 @@ public sealed class HostNameTests
         await EndpointAddress.ResolveAsync($"\uFEFF{Id.ToString().ToUpperInvariant()}@10.0.0.1:7, 10.0.0.2:7\r"));
 
     [Fact]
-    public void An_id_alone_will_do() => Assert.True(EndpointAddress.IsResolvable(Id.ToString(), out _));
+    public void An_id_without_addresses_is_valid() => Assert.True(EndpointAddress.IsResolvable(Id.ToString(), out _));
 }

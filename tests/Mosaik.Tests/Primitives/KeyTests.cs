@@ -9,7 +9,7 @@ public sealed class KeyTests
     private const string ZeroSeedBase32 = "hnvcppgow2sc2yvdvdicu3ynonsteflxdxrehjr2ybekdc2z3iuq";
 
     [Fact]
-    public void A_key_is_not_made_from_nothing() =>
+    public void An_empty_string_is_not_a_valid_key() =>
         Assert.Equal("text", Assert.Throws<ArgumentException>(static () => SecretKey.FromText("")).ParamName);
 
     [Fact]
@@ -55,7 +55,7 @@ public sealed class KeyTests
     }
 
     [Fact]
-    public void A_peer_id_is_checked_on_every_way_in()
+    public void A_peer_id_is_validated_by_every_parser()
     {
         var notAPoint = "02" + new string('0', 62);
         var raw = Convert.FromHexString(notAPoint);

@@ -34,12 +34,12 @@ public sealed class RelayUrlTests
     [InlineData("https://relay.example.org/"), InlineData("https://user@relay.example/"), InlineData("https://u:p%40w@h:8443/a?b=c#d")]
     [InlineData("https://:pw@h/"), InlineData("https://h/?token=a/b?c"), InlineData("https://h/?"), InlineData("https://h/#")]
     [InlineData("https://h/a|b[c]"), InlineData("https://a*b/"), InlineData("https://xn--ls8h.example/")]
-    public void Whatever_a_serializer_prints_is_taken_from_others(string url) => Assert.True(ForeignRelayUrl.IsCanonical(url));
+    public void Any_normalized_url_from_a_peer_is_accepted(string url) => Assert.True(ForeignRelayUrl.IsCanonical(url));
 
     [Theory]
     [InlineData(""), InlineData("relay"), InlineData("https://h"), InlineData("https://Host/"), InlineData("https://h:443/?q")]
     [InlineData("https://@h/"), InlineData("https://u:@h/"), InlineData("https://u s@h/"), InlineData("https://h/?a b")]
     [InlineData("https://h/?it's"), InlineData("https://h/#a b"), InlineData("https://h/a/../b?q"), InlineData("https://h?q=/")]
     [InlineData("https://u@h"), InlineData("https://h/?ä")]
-    public void What_it_would_write_in_another_way_is_not(string url) => Assert.False(ForeignRelayUrl.IsCanonical(url));
+    public void A_url_from_a_peer_is_rejected_unless_normalized(string url) => Assert.False(ForeignRelayUrl.IsCanonical(url));
 }

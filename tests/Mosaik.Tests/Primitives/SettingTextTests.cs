@@ -17,7 +17,7 @@ public sealed class SettingTextTests
     [InlineData("\u200B")]
     [InlineData("\u00A0")]
     [InlineData("\0")]
-    public void What_stands_around_a_text_is_no_part_of_it(string stray)
+    public void Surrounding_white_space_and_invisible_characters_are_trimmed(string stray)
     {
         foreach (var text in new[] { Key, "correct horse", "a", "Büro", "\"quoted\" word" })
         {
@@ -39,7 +39,7 @@ public sealed class SettingTextTests
     [InlineData("0123456789abcdef 0123456789abcdef 0123456789abcdef 0123456789abcdef", "64 digits")]
     [InlineData("0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\"", "64 digits")]
     [InlineData(" \r\n", "empty")]
-    public void A_text_that_cannot_be_meant_is_refused_with_the_reason(string text, string reason)
+    public void A_likely_mistake_is_rejected_with_the_reason(string text, string reason)
     {
         var refused = Assert.Throws<FormatException>(() => SettingText.Read(text));
         Assert.Contains(reason, refused.Message, StringComparison.Ordinal);
@@ -56,7 +56,7 @@ public sealed class SettingTextTests
     [InlineData("rock 'n' roll")]
     [InlineData("deadbeef")]
     [InlineData("  inner  white  space")]
-    public void Other_texts_are_what_they_are(string text) => Assert.Equal(text.Trim(), SettingText.Read(text));
+    public void Other_strings_are_only_trimmed(string text) => Assert.Equal(text.Trim(), SettingText.Read(text));
 
     [Fact]
     public void The_text_of_a_secret_key_gives_the_key()
@@ -68,5 +68,5 @@ public sealed class SettingTextTests
     }
 
     [Fact]
-    public void A_random_network_is_another_one_each_time() => Assert.NotEqual(NetworkId.Random(), NetworkId.Random());
+    public void Random_network_ids_differ() => Assert.NotEqual(NetworkId.Random(), NetworkId.Random());
 }

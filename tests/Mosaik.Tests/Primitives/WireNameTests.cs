@@ -45,7 +45,7 @@ public sealed class WireNameTests
         Assert.Equal(StreamId.From("alloc::vec::Vec<u8>"), StreamId.Of<byte[]>());
 
     [Fact]
-    public void A_clr_name_is_told_of_once_per_type()
+    public void A_clr_name_is_logged_once_per_type()
     {
         var logger = new RecordingLogger();
         var resolver = new WireNameResolver(logger);

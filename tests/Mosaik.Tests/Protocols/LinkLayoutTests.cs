@@ -74,7 +74,7 @@ public sealed class LinkLayoutTests
     public void A_server_without_layouts_is_trusted() => Run(async w =>
     {
         await using var listener = w.Server.Protocols.Listen(
-            Echo with { RequestCodec = new Undescribed<First>(), ResponseCodec = new Undescribed<First>() }, EchoAsync);
+            Echo with { RequestCodec = new CodecWithoutLayout<First>(), ResponseCodec = new CodecWithoutLayout<First>() }, EchoAsync);
         await Assert.ThrowsAsync<LinkException>(async () => await OpenCheckedAsync(w));
         await using var link = await w.Client.Protocols.DialAsync(Echo, w.Server.Local.Id);
 
@@ -119,7 +119,7 @@ public sealed class LinkLayoutTests
     });
 
     [Fact]
-    public async Task Over_QUIC_the_ends_select_the_exchange()
+    public async Task Layouts_are_exchanged_over_QUIC()
     {
         await using var nodes = new LoopbackNodes();
         var (server, client) = (await nodes.StartAsync(), await nodes.StartAsync());
@@ -147,7 +147,7 @@ public sealed class LinkLayoutTests
         w.Client.Local.OpenLinkAsync(WireProtocol.Custom(CheckedName, 4096), w.Server.Local.Address, default, default);
 
     /// <summary>A Postcard codec without a layout, like those of Rust nodes and earlier versions.</summary>
-    internal sealed class Undescribed<T> : IDatumCodec<T>
+    internal sealed class CodecWithoutLayout<T> : IDatumCodec<T>
     {
         private readonly IDatumCodec<T> _postcard = DatumCodec.Default<T>();
 

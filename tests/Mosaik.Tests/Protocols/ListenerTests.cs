@@ -25,7 +25,7 @@ public sealed class ListenerTests
     });
 
     [Fact]
-    public void What_cannot_work_is_refused_by_name() => Run(async w =>
+    public void Invalid_definitions_and_options_are_rejected() => Run(async w =>
     {
         foreach (var name in new[] { "", "/mosaik/streams/1.0", "/mosaik/mine", "a\nb", new string('ä', 128) })
             Assert.Equal("Name", Assert.Throws<MosaikConfigurationException>(() => w.Server.Protocols.Listen(Lengths with { Name = name }, AnswerAsync)).Property);
@@ -35,7 +35,7 @@ public sealed class ListenerTests
     });
 
     [Fact]
-    public void Links_above_the_limits_are_refused_until_there_is_room() => Run(async w =>
+    public void Links_above_the_limits_are_rejected_until_a_slot_is_free() => Run(async w =>
     {
         await using var listener = w.Listen(new() { MaxLinksPerPeer = 1, MaxLinks = 2 });
         var first = await w.DialAsync();
@@ -49,7 +49,7 @@ public sealed class ListenerTests
     });
 
     [Fact]
-    public void A_tag_lets_in_from_the_moment_it_is_added_and_until_it_is_removed() => Run(async w =>
+    public void A_tag_grants_access_until_it_is_removed() => Run(async w =>
     {
         await using var listener = w.Listen(new() { AcceptIf = static peer => peer.Tags.Contains("friend") });
         Assert.Equal(CloseCode.NotAllowed, (await RefusedAsync(await w.DialAsync())).RemoteCode);
@@ -61,7 +61,7 @@ public sealed class ListenerTests
     });
 
     [Fact]
-    public void A_ticket_that_is_renewed_keeps_the_link_and_its_end_is_explained() => Run(async w =>
+    public void A_renewed_ticket_keeps_the_link_open_until_it_expires() => Run(async w =>
     {
         await using var listener = w.Listen(new() { Tickets = [_jwt] });
         Assert.Contains("there is no ticket for TestJwt", (await RefusedAsync(await w.DialAsync())).Message);
@@ -78,7 +78,7 @@ public sealed class ListenerTests
     });
 
     [Fact]
-    public void The_dialler_judges_too() => Run(async w =>
+    public void The_client_also_validates_tickets() => Run(async w =>
     {
         await using var listener = w.Listen();
         var options = new DialOptions { Tickets = [_jwt] };
@@ -92,7 +92,7 @@ public sealed class ListenerTests
     });
 
     [Fact]
-    public void A_rule_that_throws_says_no() => Run(async w =>
+    public void A_throwing_AcceptIf_denies_access() => Run(async w =>
     {
         await using var listener = w.Listen(new() { AcceptIf = static _ => throw new InvalidOperationException("secret") });
         Assert.DoesNotContain("secret", (await RefusedAsync(await w.DialAsync())).Message);

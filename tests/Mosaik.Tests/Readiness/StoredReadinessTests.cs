@@ -45,9 +45,9 @@ public sealed class StoredReadinessTests : IDisposable
         foreach (var host in hosts)
             host.Node.Collections.Map<string, int>("stock", new() { Safety = Three.Safety });
         var groups = await _world.JoinAsync(hosts, Three);
-        await _world.CompleteAsync(groups);
+        await _world.UntilCompleteAsync(groups);
         await groups[0].ExecuteAsync("kept");
-        await _world.HasAsync(["kept"], groups);
+        await _world.AssertLinesAsync(["kept"], groups);
         foreach (var group in groups)
             await group.DisposeAsync();
 
@@ -59,7 +59,7 @@ public sealed class StoredReadinessTests : IDisposable
             Assert.Equal(i == 0, node.CheckReadiness().ToString().Contains("is closed on its other voters", StringComparison.Ordinal));
         }
 
-        await _world.HasAsync(["kept"], groups);
+        await _world.AssertLinesAsync(["kept"], groups);
     });
 
     [Fact]
@@ -69,7 +69,7 @@ public sealed class StoredReadinessTests : IDisposable
         foreach (var host in hosts)
             host.Node.Collections.Map<string, int>("stock", new() { Safety = Three.Safety });
         var groups = await _world.JoinAsync(hosts[..3], Three);
-        await _world.CompleteAsync(groups);
+        await _world.UntilCompleteAsync(groups);
         await groups[0].ExecuteAsync("kept");
         foreach (var follower in groups.Where(static g => !g.IsLeader).ToArray())
             await follower.DisposeAsync();
@@ -125,8 +125,8 @@ public sealed class StoredReadinessTests : IDisposable
     public void A_replica_that_restarts_alone_with_its_data_is_not_ready() => _world.Run(async () =>
     {
         var hosts = await _world.StartAsync(3);
-        await _world.CompleteAsync(await _world.JoinAsync(hosts, Three));
-        await _world.CutAsync(hosts);
+        await _world.UntilCompleteAsync(await _world.JoinAsync(hosts, Three));
+        await _world.CutPowerAsync(hosts);
         await _world.StartAsync(hosts[0]);
         await _world.JoinAsync([hosts[0]], Three);
         await Task.Delay(TimeSpan.FromMinutes(2), _world.World.Time);

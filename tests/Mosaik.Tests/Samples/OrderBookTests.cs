@@ -56,7 +56,7 @@ public sealed class OrderBookTests
     }
 
     [Fact]
-    public void What_is_partly_filled_keeps_its_place()
+    public void A_partially_filled_order_keeps_its_priority()
     {
         Place(Ask(1, 100, 5), Ask(2, 100, 5), Bid(3, 100, 2), Bid(4, 100, 4));
         Assert.Equal([new(3, 1, Pair, 100, 2), new(4, 1, Pair, 100, 3), new Fill(4, 2, Pair, 100, 1)], Fills());

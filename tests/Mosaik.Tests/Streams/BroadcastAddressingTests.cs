@@ -21,7 +21,7 @@ public sealed class BroadcastAddressingTests : IDisposable
     [Fact]
     public void Addressed_messages_keep_their_order_with_broadcasts_and_leave_no_gap() => _world.Run(async () =>
     {
-        var all = await MeetAsync(3);
+        var all = await StartMembersAsync(3);
         await all[0].Channel.SendAsync(Bytes(1));
         await all[0].Channel.SendToAsync(all[1].Id, Bytes(2));
         await all[0].Channel.SendAsync(Bytes(3));
@@ -36,7 +36,7 @@ public sealed class BroadcastAddressingTests : IDisposable
     [Fact]
     public void A_listener_of_an_earlier_release_receives_every_number() => _world.Run(async () =>
     {
-        var (all, other) = (await MeetAsync(1), SecretKey.FromText("other").PeerId);
+        var (all, other) = (await StartMembersAsync(1), SecretKey.FromText("other").PeerId);
         await all[0].Channel.SendToAsync(other, Bytes(1));
         var old = (await _world.StartAsync("net")).Streams.Consume("broadcast/talk", new ConsumerOptions<byte[]> { Codec = new Raw() });
         await all[0].Channel.WaitForListenersAsync(1);
@@ -56,7 +56,7 @@ public sealed class BroadcastAddressingTests : IDisposable
     [InlineData(3), InlineData(12), InlineData(30)]
     public void A_message_for_a_topic_reaches_only_its_subscriber_whatever_the_number_of_nodes(int nodes) => _world.Run(async () =>
     {
-        var all = await MeetAsync(nodes);
+        var all = await StartMembersAsync(nodes);
         await all[0].Channel.PublishAsync([Room], Bytes(0)); // starts the leases
         await WaitAsync(1);
         all.ForEach(static member => member.Received.Clear());
@@ -79,7 +79,7 @@ public sealed class BroadcastAddressingTests : IDisposable
     [Fact]
     public void A_subscription_during_a_partition_waits_for_the_lease_and_then_misses_nothing() => _world.Run(async () =>
     {
-        var all = await MeetAsync(2);
+        var all = await StartMembersAsync(2);
         await all[0].Channel.PublishAsync([Room], Bytes(0));
         await WaitAsync(1.1);
         _world.Isolate(all[1].Node);
@@ -93,9 +93,9 @@ public sealed class BroadcastAddressingTests : IDisposable
     });
 
     [Fact]
-    public void A_full_buffer_holds_up_only_the_messages_for_that_peer() => _world.Run(async () =>
+    public void A_full_buffer_blocks_only_the_messages_for_that_peer() => _world.Run(async () =>
     {
-        var all = await MeetAsync(3, new BroadcastOptions { BufferSize = 4 });
+        var all = await StartMembersAsync(3, new BroadcastOptions { BufferSize = 4 });
         _world.Isolate(all[1].Node);
         var large = Enumerable.Range(0, 50).Select(i => all[0].Channel.SendToAsync(all[1].Id, Bytes(i, 500_000)).AsTask()).ToList();
         await all[0].Channel.SendToAsync(all[2].Id, Bytes(7));
@@ -111,7 +111,7 @@ public sealed class BroadcastAddressingTests : IDisposable
     [Fact]
     public void The_failure_detector_tells_idle_busy_silent_and_disconnected_peers_apart() => _world.Run(async () =>
     {
-        var all = await MeetAsync(2);
+        var all = await StartMembersAsync(2);
         async Task<List<PeerHealth>> WatchAsync(int seconds)
         {
             List<PeerHealth> seen = [];
@@ -138,7 +138,7 @@ public sealed class BroadcastAddressingTests : IDisposable
     [Theory, InlineData(false), InlineData(true)]
     public void A_process_that_sends_and_exits_at_once_loses_nothing(bool stopsNode) => _world.Run(async () =>
     {
-        var all = await MeetAsync(2);
+        var all = await StartMembersAsync(2);
         var log = new ListLogger();
         var job = new Member(await _world.StartAsync("net", new NetworkOptions { LoggerFactory = log }), null);
         await job.Channel.SendAsync(Bytes(7));
@@ -151,7 +151,7 @@ public sealed class BroadcastAddressingTests : IDisposable
     [Theory, InlineData(true, 3042), InlineData(false, 3043)]
     public void A_process_that_cannot_deliver_before_it_exits_warns(bool hasMet, int warning) => _world.Run(async () =>
     {
-        var server = (await MeetAsync(1))[0];
+        var server = (await StartMembersAsync(1))[0];
         var log = new ListLogger();
         if (!hasMet)
             _world.Links.Default = new LinkConditions { MinLatency = TimeSpan.FromSeconds(9), MaxLatency = TimeSpan.FromSeconds(9) };
@@ -181,7 +181,7 @@ public sealed class BroadcastAddressingTests : IDisposable
 
     private Task WaitAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
 
-    private async Task<List<Member>> MeetAsync(int count, BroadcastOptions? options = null)
+    private async Task<List<Member>> StartMembersAsync(int count, BroadcastOptions? options = null)
     {
         List<Member> all = [];
         while (all.Count < count)

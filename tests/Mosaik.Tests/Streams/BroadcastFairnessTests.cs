@@ -9,7 +9,7 @@ namespace Mosaik.Tests.Streams;
 public sealed class BroadcastFairnessTests
 {
     [Fact]
-    public void A_large_message_does_not_hold_up_another_broadcast_to_the_same_peer()
+    public void A_large_message_does_not_block_another_broadcast_to_the_same_peer()
     {
         using var world = new DiscoveryWorld(1);
         using var datagrams = new InMemoryDatagramNetwork(world.Scheduler.TimeProvider, new SimulationRandom(1).Stream("datagrams"));

@@ -103,7 +103,7 @@ public sealed class ChannelConditionTests
     });
 
     [Fact]
-    public void Closing_removes_the_channels_and_fails_what_cannot_come_any_more() => Run(async () =>
+    public void Closing_removes_the_channels_and_fails_unsatisfiable_waits() => Run(async () =>
     {
         var (many, none, used) = (_when.Subscribed().AtLeast(2).WaitAsync().AsTask(), _when.Unsubscribed(), _when.Subscribed());
         Connect();
@@ -176,7 +176,7 @@ public sealed class ChannelConditionTests
     });
 
     [Fact]
-    public void A_condition_nobody_refers_to_is_forgotten() => Run(async () =>
+    public void An_unreferenced_condition_is_garbage_collected() => Run(async () =>
     {
         var seen = new List<WeakReference>();
         using var cancel = new CancellationTokenSource();

@@ -18,7 +18,7 @@ public sealed class CriteriaTests
     }
 
     [Fact]
-    public void The_bytes_are_those_of_the_document()
+    public void The_encoding_matches_the_documentation()
     {
         var criteria = Criteria.Default.WhereEqual("Id", 5UL, 300UL).WhereBetween("Text", "a", "b").WhereAtMost("Flag", true);
         Assert.Equal(
@@ -62,7 +62,7 @@ public sealed class CriteriaTests
     }
 
     [Fact]
-    public void The_datum_itself_is_the_member_without_a_name()
+    public void An_empty_member_name_refers_to_the_message_itself()
     {
         Assert.True(Prepare<double>(Criteria.Default.WhereAtLeast((double d) => d, 20)).Matches(20));
         Assert.False(Prepare<double>(Criteria.Default.WhereAtLeast("", 20.0)).Matches(19.9));
@@ -72,7 +72,7 @@ public sealed class CriteriaTests
 
     [Theory]
     [InlineData("Nobody"), InlineData("Kind"), InlineData("Bytes"), InlineData("Secret")]
-    public void What_cannot_be_compared_is_unsupported_and_says_why(string member)
+    public void An_incomparable_member_is_unsupported_with_a_reason(string member)
     {
         Assert.Equal(
             CriteriaOutcome.Unsupported,
@@ -81,7 +81,7 @@ public sealed class CriteriaTests
     }
 
     [Fact]
-    public void A_value_that_is_none_of_the_member_is_malformed()
+    public void A_value_of_the_wrong_type_is_malformed()
     {
         var text = Criteria.Default.WhereEqual("City", "x"); // valid; the criteria below encode a value of the wrong type
         Assert.True(CriteriaCodec.TryDecode(Criteria.Default.WhereEqual("City", 77UL).Encoded.Span, out var wrong));
@@ -112,7 +112,7 @@ public sealed class CriteriaTests
     }
 
     [Fact]
-    public void Unknown_extensions_mean_everything_and_malformed_ones_are_refused()
+    public void Unknown_extensions_match_everything_and_malformed_ones_are_rejected()
     {
         foreach (var bytes in (byte[][])[[], [0], new byte[16], "crit"u8.ToArray(), [.. "crit"u8, 2, 0xff], [.. "mosaik"u8]])
         {
@@ -133,7 +133,7 @@ public sealed class CriteriaTests
     }
 
     [Fact]
-    public void Mutated_criteria_are_refused_or_come_back_as_they_are_and_never_throw()
+    public void Mutated_criteria_are_rejected_or_round_trip_and_never_throw()
     {
         var corpus = Criteria.Default.WhereEqual("Id", 5UL, 6UL).WhereBetween("City", "a", "b").WhereAtLeast("Degrees", 1.5);
         var accepted = 0;

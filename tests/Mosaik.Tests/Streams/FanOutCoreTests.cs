@@ -17,7 +17,7 @@ public sealed class FanOutCoreTests
     private static readonly FramePool Frames = new();
 
     [Fact]
-    public void Without_subscriptions_there_is_room_and_nobody_is_meant()
+    public void Without_subscriptions_there_is_capacity_and_nothing_matches()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, Never);
         Assert.True(core.HasCapacity);
@@ -25,7 +25,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void With_a_buffer_of_one_a_second_datum_finds_no_room_until_the_first_is_handed_over()
+    public void A_buffer_of_one_has_no_capacity_until_its_message_is_written()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, Never);
         var subscription = core.Add(new Owner());
@@ -38,7 +38,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void The_fastest_subscription_sets_the_pace()
+    public void Backpressure_follows_the_fastest_subscription()
     {
         var core = new FanOutCore(2, NoByteLimit, LagPolicy.Disconnect, Never);
         var (fast, slow) = (core.Add(new Owner()), core.Add(new Owner()));
@@ -54,11 +54,11 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void Who_is_sent_little_does_not_set_the_pace_and_is_not_dropped_with_those_who_do()
+    public void A_selective_subscription_neither_lifts_backpressure_nor_is_dropped_in_a_stall()
     {
         var core = new FanOutCore(4, NoByteLimit, LagPolicy.Disconnect, TimeSpan.FromSeconds(5));
-        var (everything, little) = (new Owner(), new Owner());
-        core.Add(little, filter: 0);
+        var (everything, selective) = (new Owner(), new Owner());
+        core.Add(selective, filter: 0);
         core.Add(everything);
         for (var i = 0; i < 4; i++)
         {
@@ -69,12 +69,12 @@ public sealed class FanOutCoreTests
         Assert.False(core.HasCapacity);
         core.OnSenderBlocked(TimeSpan.Zero);
         Check(core, TimeSpan.FromSeconds(5));
-        Assert.Equal((true, false), (everything.Dropped, little.Dropped));
+        Assert.Equal((true, false), (everything.Dropped, selective.Dropped));
         Assert.True(core.HasCapacity);
     }
 
     [Fact]
-    public void Those_who_share_a_stream_out_among_themselves_set_the_pace_together()
+    public void Subscriptions_that_partition_a_stream_determine_backpressure_together()
     {
         var core = new FanOutCore(4, NoByteLimit, LagPolicy.Disconnect, Never);
         var workers = Enumerable.Range(0, 4).Select(filter => core.Add(new Owner(), filter)).ToArray();
@@ -147,7 +147,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void Who_is_one_datum_behind_keeps_up_however_large_it_is()
+    public void One_pending_message_of_any_size_is_not_lag()
     {
         var core = new FanOutCore(1000, 10, LagPolicy.Disconnect, Never);
         var (fast, slowOwner) = (core.Add(new Owner()), new Owner());
@@ -169,7 +169,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void A_stall_drops_everybody_once_the_time_is_over()
+    public void A_stall_drops_all_subscriptions_after_the_timeout()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, TimeSpan.FromSeconds(5));
         var owner = new Owner();
@@ -185,7 +185,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void A_newcomer_gets_what_stalled_subscriptions_miss()
+    public void A_new_subscription_gets_messages_that_stalled_ones_skip()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Skip, TimeSpan.FromSeconds(5));
         var stalled = core.Add(new Owner());
@@ -199,7 +199,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void The_longest_time_there_is_never_ends_a_stall()
+    public void The_maximum_stall_timeout_never_expires()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, TimeSpan.MaxValue);
         core.Add(new Owner());
@@ -210,7 +210,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void A_hand_over_stops_the_stall_clock()
+    public void A_completed_write_stops_the_stall_timer()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, TimeSpan.FromSeconds(5));
         var subscription = core.Add(new Owner());
@@ -223,7 +223,7 @@ public sealed class FanOutCoreTests
 
     [Theory]
     [InlineData(LagPolicy.Disconnect), InlineData(LagPolicy.Skip), InlineData(LagPolicy.SlowProducer)]
-    public void Who_takes_something_is_not_stalled_though_nothing_is_handed_over(LagPolicy policy)
+    public void Consumer_progress_extends_the_stall_deadline_without_a_write(LagPolicy policy)
     {
         var core = new FanOutCore(1, NoByteLimit, policy, TimeSpan.FromSeconds(5));
         var owner = new Owner();
@@ -239,7 +239,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void A_stall_lets_senders_pass_where_lagging_subscriptions_are_kept()
+    public void With_Skip_a_stall_unblocks_senders()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Skip, TimeSpan.FromSeconds(5));
         var subscription = core.Add(new Owner());
@@ -256,18 +256,18 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void Who_is_sent_little_does_not_end_the_stall_of_others()
+    public void A_selective_subscription_does_not_clear_the_stall_of_others()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Skip, TimeSpan.FromSeconds(5));
-        var (little, stalled) = (core.Add(new Owner(), filter: 0), core.Add(new Owner()));
+        var (selective, stalled) = (core.Add(new Owner(), filter: 0), core.Add(new Owner()));
         Publish(core, "a", true);
-        Take(core, little);
-        core.OnBatchWritten(little, TimeSpan.Zero);
+        Take(core, selective);
+        core.OnBatchWritten(selective, TimeSpan.Zero);
         core.OnSenderBlocked(TimeSpan.Zero);
         Check(core, TimeSpan.FromSeconds(5));
         Publish(core, "b", true);
-        Assert.Equal("b", Take(core, little));
-        core.OnBatchWritten(little, TimeSpan.FromSeconds(5));
+        Assert.Equal("b", Take(core, selective));
+        core.OnBatchWritten(selective, TimeSpan.FromSeconds(5));
         Assert.True(core.HasCapacity);
         Assert.Equal("a", Take(core, stalled));
         core.OnBatchWritten(stalled, TimeSpan.FromSeconds(6));
@@ -276,7 +276,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void The_slowest_sets_the_pace_where_the_producer_is_slowed_down()
+    public void With_SlowProducer_backpressure_follows_the_slowest_subscription()
     {
         var core = new FanOutCore(2, NoByteLimit, LagPolicy.SlowProducer, Never);
         var (fast, slow) = (core.Add(new Owner()), core.Add(new Owner()));
@@ -295,7 +295,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void Only_those_who_hold_up_a_slowed_producer_and_do_not_move_are_dropped()
+    public void With_SlowProducer_only_stalled_subscriptions_are_dropped()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.SlowProducer, TimeSpan.FromSeconds(5));
         var (dead, slow, fast) = (new Owner(), new Owner(), new Owner());
@@ -378,7 +378,7 @@ public sealed class FanOutCoreTests
     }
 
     [Fact]
-    public void A_newcomer_makes_room_and_ends_the_stall_clock()
+    public void A_new_subscription_adds_capacity_and_stops_the_stall_timer()
     {
         var core = new FanOutCore(1, NoByteLimit, LagPolicy.Disconnect, TimeSpan.FromSeconds(5));
         core.Add(new Owner());

@@ -13,7 +13,7 @@ public sealed class LateThreadTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void A_consumer_and_then_its_producer_end_without_an_alarm_whichever_task_is_late() => _world.Run(async () =>
+    public void Disposal_logs_no_warning_whichever_task_is_delayed() => _world.Run(async () =>
     {
         var scheduler = new LateScheduler(_world.Discovery.Scheduler);
         Network[] nodes = [await StartAsync(), await StartAsync()];

@@ -13,7 +13,7 @@ public sealed class ManyStreamsTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void All_are_there_at_once() => _world.Run(async () =>
+    public void All_streams_connect_on_the_first_attempt() => _world.Run(async () =>
     {
         var (host, node) = (await _world.StartAsync(), await _world.StartAsync());
         Produce(host);
@@ -24,7 +24,7 @@ public sealed class ManyStreamsTests : IDisposable
 
     [Theory]
     [InlineData(35), InlineData(41), InlineData(45), InlineData(52), InlineData(60)]
-    public void All_are_back_within_seconds_when_their_host_was_away(double seconds) => _world.Run(async () =>
+    public void All_streams_reconnect_within_seconds_after_their_host_restarts(double seconds) => _world.Run(async () =>
     {
         var key = SecretKey.FromText("the host");
         var (host, node) = (await _world.StartAsync(key: key), await _world.StartAsync());

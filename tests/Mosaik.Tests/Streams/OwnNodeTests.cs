@@ -18,7 +18,7 @@ public sealed class OwnNodeTests : IDisposable
 
     [Theory]
     [InlineData(true), InlineData(false)]
-    public void They_meet_whoever_comes_first_and_the_last_datums_arrive(bool consumerFirst) => _world.Run(async () =>
+    public void Either_side_may_open_first_and_all_messages_arrive(bool consumerFirst) => _world.Run(async () =>
     {
         var node = await _world.StartAsync(log: _log);
         var early = consumerFirst ? node.Streams.Consume(Own<int>()) : null;
@@ -40,7 +40,7 @@ public sealed class OwnNodeTests : IDisposable
     });
 
     [Fact]
-    public void Unasked_a_node_hears_the_others_only_and_the_log_says_so_once() => _world.Run(async () =>
+    public void By_default_the_local_producer_is_excluded_and_this_is_logged_once() => _world.Run(async () =>
     {
         var (node, other) = (await _world.StartAsync(log: _log), await _world.StartAsync());
         var consumer = node.Streams.Consume<int>(Stream);
@@ -56,7 +56,7 @@ public sealed class OwnNodeTests : IDisposable
     });
 
     [Fact]
-    public void Rules_and_conditions_see_the_own_entry_as_it_changes() => _world.Run(async () =>
+    public void Rules_and_conditions_follow_changes_of_the_local_entry() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var producer = node.Streams.Produce(Stream, new ProducerOptions<int> { AcceptIf = p => p.Tags.Contains("in") && p.Rtt == TimeSpan.Zero });
@@ -75,7 +75,7 @@ public sealed class OwnNodeTests : IDisposable
     });
 
     [Fact]
-    public void A_consumer_that_does_not_read_holds_the_producer_up_and_loses_nothing() => _world.Run(async () =>
+    public void A_consumer_that_does_not_read_blocks_the_producer_and_loses_nothing() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var producer = node.Streams.Produce(

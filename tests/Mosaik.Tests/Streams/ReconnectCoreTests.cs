@@ -39,7 +39,7 @@ public sealed class ReconnectCoreTests
     }
 
     [Fact]
-    public void Terminal_causes_use_the_slow_schedule_without_end()
+    public void Terminal_causes_retry_indefinitely_on_the_slow_schedule()
     {
         CloseCode[] terminal =
             [CloseCode.NotAllowed, CloseCode.StreamNotFound, CloseCode.DifferentNetwork, CloseCode.GracefulShutdown];
@@ -50,7 +50,7 @@ public sealed class ReconnectCoreTests
     }
 
     [Fact]
-    public void A_producer_that_has_ended_is_looked_for_once_early()
+    public void A_graceful_shutdown_gets_one_early_retry()
     {
         Assert.Equal(new NextAttempt(TimeSpan.FromSeconds(0.5), true, false), Closed(CloseCode.GracefulShutdown, healthy: true));
         Assert.Equal(5, Closed(CloseCode.StreamNotFound).Delay.TotalSeconds, 3);
@@ -58,7 +58,7 @@ public sealed class ReconnectCoreTests
     }
 
     [Fact]
-    public void What_we_refuse_ourselves_is_terminal_too() => Assert.True(End(AttemptEnd.Refused).Terminated);
+    public void A_local_rejection_is_terminal_too() => Assert.True(End(AttemptEnd.Refused).Terminated);
 
     [Fact]
     public void An_exhausted_backoff_is_terminal()

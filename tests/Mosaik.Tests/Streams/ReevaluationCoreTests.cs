@@ -8,7 +8,7 @@ public sealed class ReevaluationCoreTests
     private readonly ReevaluationCore<string> _core = new();
 
     [Fact]
-    public void Nothing_is_due_for_whom_nobody_judged()
+    public void Nothing_is_due_for_a_peer_that_was_never_evaluated()
     {
         _core.Mark("a");
         _core.OnRttChanged("a");
@@ -18,7 +18,7 @@ public sealed class ReevaluationCoreTests
     }
 
     [Fact]
-    public void A_mark_is_due_at_once_and_once()
+    public void A_marked_peer_is_due_immediately_and_only_once()
     {
         _core.OnEvaluated("a", Seconds(5), dependsOnRtt: false, expiresAt: null);
         Assert.Null(_core.NextDue);
@@ -34,7 +34,7 @@ public sealed class ReevaluationCoreTests
     }
 
     [Fact]
-    public void A_changed_round_trip_time_is_due_once_per_second_for_whom_it_matters()
+    public void An_rtt_change_is_due_once_per_second_if_the_rule_uses_rtt()
     {
         _core.OnEvaluated("a", Seconds(5), dependsOnRtt: true, expiresAt: null);
         _core.OnEvaluated("b", Seconds(5), dependsOnRtt: false, expiresAt: null);
@@ -51,7 +51,7 @@ public sealed class ReevaluationCoreTests
     }
 
     [Fact]
-    public void A_ticket_is_due_when_it_ends_and_a_new_one_takes_its_place()
+    public void A_ticket_is_due_at_expiration_unless_it_is_replaced()
     {
         _core.OnEvaluated("a", Seconds(0), false, Seconds(60));
         _core.OnEvaluated("b", Seconds(0), true, Seconds(30));

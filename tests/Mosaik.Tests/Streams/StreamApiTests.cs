@@ -14,7 +14,7 @@ public sealed class StreamApiTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void A_consumer_is_read_one_by_one_in_batches_and_by_looking() => _world.Run(async () =>
+    public void A_consumer_supports_single_reads_batches_and_peeking() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync<long>();
         var consumer = pair.Consumer;
@@ -46,7 +46,7 @@ public sealed class StreamApiTests : IDisposable
     });
 
     [Fact]
-    public void Members_without_a_form_in_postcard_take_a_converter() => _world.Run(async () =>
+    public void Members_that_Postcard_does_not_support_need_a_converter() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var refused = Assert.Throws<NotSupportedException>(() => node.Streams.Produce<Share>());
@@ -60,7 +60,7 @@ public sealed class StreamApiTests : IDisposable
     });
 
     [Fact]
-    public void At_the_end_every_way_to_read_says_so_and_says_why() => _world.Run(async () =>
+    public void Every_read_method_reports_the_close_and_its_cause() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync<long>();
         await pair.Producer.SendAsync(1);
@@ -82,7 +82,7 @@ public sealed class StreamApiTests : IDisposable
     });
 
     [Fact]
-    public void A_disposed_producer_says_that_it_was_it() => _world.Run(async () =>
+    public void A_disposed_producer_reports_disposal_as_the_cause() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var producer = node.Streams.Produce<long>();
@@ -114,7 +114,7 @@ public sealed class StreamApiTests : IDisposable
     });
 
     [Fact]
-    public void A_clone_is_a_handle_of_its_own() => _world.Run(async () =>
+    public void A_clone_is_an_independent_handle() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync(new ProducerOptions<long> { BufferSize = 7 });
         var clone = pair.Producer.Clone();
@@ -127,13 +127,13 @@ public sealed class StreamApiTests : IDisposable
     });
 
     [Fact]
-    public void A_channel_tells_its_states_and_its_end() => _world.Run(async () =>
+    public void A_channel_reports_its_state_changes_and_termination() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync<long>();
         var (here, there) = (pair.Producer.Consumers[0], pair.Consumer.Producers[0]);
         List<ChannelState> states = [];
         var watching = WatchAsync();
-        _world.Cut(pair.ProducerNode, pair.ConsumerNode);
+        _world.Partition(pair.ProducerNode, pair.ConsumerNode);
         await _world.UntilAsync(() => there.State == ChannelState.Connecting, 60, "the consumer notices");
         Assert.True(here.Disconnected.IsCompletedSuccessfully || here.IsConnected);
         _world.Transports.Links.Heal();
@@ -155,7 +155,7 @@ public sealed class StreamApiTests : IDisposable
     });
 
     [Fact]
-    public void Transitions_of_a_condition_are_all_told() => _world.Run(async () =>
+    public void All_transitions_of_a_condition_are_reported() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var producer = nodes[0].Streams.Produce<long>();
@@ -182,7 +182,7 @@ public sealed class StreamApiTests : IDisposable
     });
 
     [Fact]
-    public void An_inverted_online_condition_is_met_by_nobody() => _world.Run(async () =>
+    public void An_inverted_online_condition_is_met_without_consumers() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var producer = nodes[0].Streams.Produce(new ProducerOptions<long> { OnlineWhen = c => c.Not() });

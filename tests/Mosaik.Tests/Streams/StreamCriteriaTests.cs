@@ -48,7 +48,7 @@ public sealed class StreamCriteriaTests : IDisposable
     });
 
     [Fact]
-    public void A_handshake_without_criteria_is_that_of_Rust_and_the_answer_begins_like_its() => _world.Run(async () =>
+    public void A_handshake_without_criteria_is_compatible_with_Rust() => _world.Run(async () =>
     {
         var (consumer, raw, handshake) = await ConsumerAsync(Criteria.Default);
         Assert.Equal(new StreamHandshake(_world.Id, Stream).Encode(), handshake.Bytes);
@@ -60,7 +60,7 @@ public sealed class StreamCriteriaTests : IDisposable
     });
 
     [Fact]
-    public void A_producer_that_does_not_know_criteria_sends_everything_and_the_consumer_leaves_out_the_rest() => _world.Run(async () =>
+    public void The_consumer_filters_if_the_producer_does_not_support_criteria() => _world.Run(async () =>
     {
         var criteria = Criteria.Default.WhereEqual((Price p) => p.Symbol, "ETH");
         var (consumer, _, (bytes, stream)) = await ConsumerAsync(criteria);
@@ -76,7 +76,7 @@ public sealed class StreamCriteriaTests : IDisposable
     });
 
     [Fact]
-    public void A_producer_of_ours_confirms_what_it_evaluates() => _world.Run(async () =>
+    public void A_producer_confirms_the_criteria_it_evaluates() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var producer = node.Streams.Produce(new ProducerOptions<Price> { StreamId = Stream });
@@ -105,7 +105,7 @@ public sealed class StreamCriteriaTests : IDisposable
     });
 
     [Fact]
-    public void Hostile_criteria_break_the_protocol_and_leave_the_others_alone() => _world.Run(async () =>
+    public void Malformed_criteria_are_a_protocol_violation_and_do_not_affect_other_consumers() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         node.Streams.Produce(new ProducerOptions<Price> { StreamId = Stream });
@@ -130,7 +130,7 @@ public sealed class StreamCriteriaTests : IDisposable
     });
 
     [Fact]
-    public void Criteria_that_the_datum_cannot_fulfil_are_refused_where_they_are_given() => _world.Run(async () =>
+    public void Criteria_on_an_unknown_member_are_rejected_by_Consume() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var error = Assert.Throws<MosaikConfigurationException>(() => node.Streams.Consume(
@@ -140,7 +140,7 @@ public sealed class StreamCriteriaTests : IDisposable
     });
 
     [Fact]
-    public void Undelivered_is_what_no_criteria_match_and_what_meets_no_consumer() => _world.Run(async () =>
+    public void Messages_without_a_matching_consumer_go_to_the_undelivered_sink() => _world.Run(async () =>
     {
         var undelivered = Channel.CreateUnbounded<Price>();
         var nodes = await _world.StartManyAsync(2);
@@ -177,7 +177,7 @@ public sealed class StreamCriteriaTests : IDisposable
         var producer = node.Streams.Produce(new ProducerOptions<string>
         {
             OnlineWhen = c => c.AtLeast(0),
-            UndeliveredSink = fails ? new Failing() : full.Writer,
+            UndeliveredSink = fails ? new ThrowingSink() : full.Writer,
         });
         for (var i = 0; i < 100; i++)
             await producer.WriteAsync("x");
@@ -188,32 +188,32 @@ public sealed class StreamCriteriaTests : IDisposable
     });
 
     [Fact]
-    public void Who_is_told_of_an_undelivered_datum_does_not_overtake_those_who_wait() => _world.Run(async () =>
+    public void A_send_from_the_undelivered_sink_does_not_overtake_pending_writes() => _world.Run(async () =>
     {
         _world.Transports.StreamWindow = 50_000;
         var text = new string('x', 100_000);
-        var told = new Telling();
+        var sink = new CallbackSink();
         var pair = await _world.PairAsync(
-            new ProducerOptions<Price> { BufferSize = 1, StallTimeout = Timeout.InfiniteTimeSpan, UndeliveredSink = told },
+            new ProducerOptions<Price> { BufferSize = 1, StallTimeout = Timeout.InfiniteTimeSpan, UndeliveredSink = sink },
             new ConsumerOptions<Price> { QueueSize = 1, Criteria = Criteria.Default.WhereAtLeast((Price p) => p.Value, 0) });
         var answers = new List<SendResult>();
-        told.Tell = () => answers.Add(pair.Producer.TrySend(new Price(text, 3)));
+        sink.OnWrite = () => answers.Add(pair.Producer.TrySend(new Price(text, 3)));
         for (var quiet = 0; quiet < 10;)
         {
             quiet = pair.Producer.TryWrite(new Price(text, 0)) ? 0 : quiet + 1;
             await _world.DelayAsync(0.01);
         }
 
-        var nobodys = pair.Producer.WriteAsync(new Price("", -1)).AsTask();
+        var unmatched = pair.Producer.WriteAsync(new Price("", -1)).AsTask();
         var next = pair.Producer.WriteAsync(new Price(text, 2)).AsTask();
         while (!next.IsCompleted)
             await _world.WithinAsync(pair.Consumer.ReadAsync());
-        Assert.True(nobodys.IsCompletedSuccessfully);
+        Assert.True(unmatched.IsCompletedSuccessfully);
         Assert.Equal([SendResult.Full], answers);
     });
 
     [Fact]
-    public void Writers_go_on_waiting_for_a_consumer_of_everything_beside_one_that_wants_next_to_nothing() => _world.Run(async () =>
+    public void A_selective_consumer_does_not_lift_the_backpressure_of_an_unfiltered_one() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(3);
         var producer = nodes[0].Streams.Produce(new ProducerOptions<Price> { BufferSize = 8 });
@@ -233,7 +233,7 @@ public sealed class StreamCriteriaTests : IDisposable
     });
 
     [Fact]
-    public void What_is_lost_for_lag_is_not_undelivered() => _world.Run(async () =>
+    public void Messages_skipped_for_lag_do_not_go_to_the_undelivered_sink() => _world.Run(async () =>
     {
         _world.Transports.StreamWindow = 50_000;
         var undelivered = Channel.CreateUnbounded<byte[]>();
@@ -264,20 +264,20 @@ public sealed class StreamCriteriaTests : IDisposable
 
     internal sealed record Price(string Symbol, int Value);
 
-    private sealed class Telling : ChannelWriter<Price>
+    private sealed class CallbackSink : ChannelWriter<Price>
     {
-        public Action Tell { get; set; } = () => { };
+        public Action OnWrite { get; set; } = () => { };
 
         public override bool TryWrite(Price item)
         {
-            Tell();
+            OnWrite();
             return true;
         }
 
         public override ValueTask<bool> WaitToWriteAsync(CancellationToken cancellationToken = default) => new(true);
     }
 
-    private sealed class Failing : ChannelWriter<string>
+    private sealed class ThrowingSink : ChannelWriter<string>
     {
         public override bool TryWrite(string item) => throw new FormatException("no");
 

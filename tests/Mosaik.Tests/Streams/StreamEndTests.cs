@@ -51,7 +51,7 @@ public sealed class StreamEndTests : IDisposable
 
     [Theory]
     [InlineData(1, 1), InlineData(5, 0)]
-    public void What_is_lost_when_a_producer_is_disposed_is_logged_and_more_time_avoids_it(double seconds, int losses) => _world.Run(async () =>
+    public void Loss_at_disposal_is_logged_and_a_longer_drain_timeout_avoids_it(double seconds, int losses) => _world.Run(async () =>
     {
         _world.Transports.StreamWindow = 1000;
         var node = await _world.StartAsync(log: _log);
@@ -80,7 +80,7 @@ public sealed class StreamEndTests : IDisposable
     });
 
     [Fact]
-    public void A_loop_over_a_stream_throws_when_the_node_fails_after_what_had_arrived() => _world.Run(async () =>
+    public void A_read_loop_yields_buffered_messages_and_then_throws_when_the_node_fails() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync<int>();
         await pair.Producer.WriteAsync(7);
@@ -160,7 +160,7 @@ public sealed class StreamEndTests : IDisposable
     });
 
     [Fact]
-    public void A_second_read_is_told_what_is_wrong() => _world.Run(async () =>
+    public void A_concurrent_read_throws_a_descriptive_error() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync<int>();
         var first = pair.Consumer.ReadAsync().AsTask();

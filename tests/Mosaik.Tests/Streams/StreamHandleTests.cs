@@ -81,7 +81,7 @@ public sealed class StreamHandleTests : IDisposable
     });
 
     [Fact]
-    public void A_stream_can_be_made_again_while_the_old_one_drains() => _world.Run(async () =>
+    public void A_stream_can_be_recreated_while_the_old_one_drains() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync<string>();
         await pair.Producer.WriteAsync("old");
@@ -96,7 +96,7 @@ public sealed class StreamHandleTests : IDisposable
     });
 
     [Fact]
-    public void A_stream_that_is_ended_and_made_again_has_its_consumers_within_a_second() => _world.Run(async () =>
+    public void A_recreated_stream_regains_its_consumers_within_a_second() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync<string>();
         await _world.DelayAsync(10);
@@ -135,7 +135,7 @@ public sealed class StreamHandleTests : IDisposable
     });
 
     [Fact]
-    public void A_network_that_stops_says_204_and_leaves_what_was_received_readable() => _world.Run(async () =>
+    public void A_stopping_network_closes_with_204_and_keeps_received_messages_readable() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var (there, back) = (nodes[0].Streams.Produce<string>(), nodes[1].Streams.Produce<long>());
@@ -198,7 +198,7 @@ public sealed class StreamHandleTests : IDisposable
     });
 
     [Fact]
-    public void Options_that_make_no_sense_are_named() => _world.Run(async () =>
+    public void Invalid_options_are_named_in_the_exception() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         Check("BufferSize", () => node.Streams.Produce(new ProducerOptions<string> { BufferSize = 0 }));

@@ -21,7 +21,7 @@ public sealed class StreamLagTests : IDisposable
     [Fact]
     public void Disconnect_drops_the_lagging_consumer_with_10413_and_the_healthy_one_gets_everything() => _world.Run(async () =>
     {
-        var (producer, stalled, healthy) = await TwoAsync(LagPolicy.Disconnect, bufferSize: 4);
+        var (producer, stalled, healthy) = await StartWithTwoConsumersAsync(LagPolicy.Disconnect, bufferSize: 4);
         var atProducer = producer.Consumers.Single(c => c.ConsumerId == stalled.Producers[0].ConsumerId);
         var reading = _world.TakeAsync(healthy, 50);
         for (var i = 0; i < 50; i++)
@@ -54,7 +54,7 @@ public sealed class StreamLagTests : IDisposable
     {
         long dropped = 0;
         using var listener = Listen("mosaik.streams.producer.items.dropped", n => dropped += n);
-        var (producer, stalled, healthy) = await TwoAsync(LagPolicy.Skip, bufferSize: 4);
+        var (producer, stalled, healthy) = await StartWithTwoConsumersAsync(LagPolicy.Skip, bufferSize: 4);
         var reading = _world.TakeAsync(healthy, 50);
         for (var i = 0; i < 50; i++)
         {
@@ -76,7 +76,7 @@ public sealed class StreamLagTests : IDisposable
     [Fact]
     public void SlowProducer_loses_nothing_for_anybody() => _world.Run(async () =>
     {
-        var (producer, slow, healthy) = await TwoAsync(LagPolicy.SlowProducer, bufferSize: 2);
+        var (producer, slow, healthy) = await StartWithTwoConsumersAsync(LagPolicy.SlowProducer, bufferSize: 2);
         var reading = _world.TakeAsync(healthy, 60, 30);
         List<int> taken = [];
         var writing = WriteAsync();
@@ -102,7 +102,7 @@ public sealed class StreamLagTests : IDisposable
     [Fact]
     public void SlowProducer_drops_a_dead_consumer_after_the_stall_time() => _world.Run(async () =>
     {
-        var (producer, dead, healthy) = await TwoAsync(LagPolicy.SlowProducer, bufferSize: 2);
+        var (producer, dead, healthy) = await StartWithTwoConsumersAsync(LagPolicy.SlowProducer, bufferSize: 2);
         var atProducer = producer.Consumers.Single(c => c.ConsumerId == dead.Producers[0].ConsumerId);
         var reading = _world.TakeAsync(healthy, 60, 30);
         var before = _world.Now;
@@ -119,7 +119,7 @@ public sealed class StreamLagTests : IDisposable
     {
         var pair = await _world.PairAsync(
             new ProducerOptions<byte[]> { BufferSize = 1, Lagging = policy, StallTimeout = TimeSpan.FromSeconds(5) },
-            new ConsumerOptions<byte[]> { QueueSize = 1, Backoff = () => new Never() });
+            new ConsumerOptions<byte[]> { QueueSize = 1, Backoff = () => new OneHourBackoff() });
         var channel = pair.Producer.Consumers[0];
         var write = Task.CompletedTask;
         while (write.IsCompleted)
@@ -144,11 +144,11 @@ public sealed class StreamLagTests : IDisposable
 
     [Theory]
     [InlineData(LagPolicy.Disconnect), InlineData(LagPolicy.SlowProducer)]
-    public void The_stall_clock_runs_for_writers_that_stay_in_line_when_the_first_was_served(LagPolicy policy) => _world.Run(async () =>
+    public void The_stall_timer_keeps_running_for_queued_writes(LagPolicy policy) => _world.Run(async () =>
     {
         var pair = await _world.PairAsync(
             new ProducerOptions<byte[]> { BufferSize = 1, Lagging = policy, StallTimeout = TimeSpan.FromSeconds(5) },
-            new ConsumerOptions<byte[]> { QueueSize = 1, Backoff = () => new Never() });
+            new ConsumerOptions<byte[]> { QueueSize = 1, Backoff = () => new OneHourBackoff() });
         var writes = Enumerable.Range(0, 20).Select(_ => pair.Producer.WriteAsync(new byte[Large]).AsTask()).ToArray();
         await _world.DelayAsync(1);
         var served = writes.Count(w => w.IsCompleted);
@@ -162,7 +162,7 @@ public sealed class StreamLagTests : IDisposable
     });
 
     [Fact]
-    public void Skip_lets_senders_pass_a_stall_until_the_next_hand_over() => _world.Run(async () =>
+    public void Skip_unblocks_senders_after_a_stall_until_the_next_completed_write() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync(
             new ProducerOptions<byte[]> { BufferSize = 1, Lagging = LagPolicy.Skip, StallTimeout = TimeSpan.FromSeconds(5) },
@@ -201,7 +201,7 @@ public sealed class StreamLagTests : IDisposable
     });
 
     [Fact]
-    public void A_consumer_that_never_reads_hears_10413_although_a_write_to_it_is_under_way() => _world.Run(async () =>
+    public void A_consumer_that_never_reads_gets_10413_despite_a_pending_write() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var producer = node.Streams.Produce(new ProducerOptions<byte[]> { BufferSize = 1 });
@@ -221,7 +221,7 @@ public sealed class StreamLagTests : IDisposable
     });
 
     [Fact]
-    public void A_consumer_that_never_reads_hears_204_when_the_stream_ends() => _world.Run(async () =>
+    public void A_consumer_that_never_reads_gets_204_when_the_stream_closes() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var producer = node.Streams.Produce<byte[]>();
@@ -254,7 +254,7 @@ public sealed class StreamLagTests : IDisposable
         return listener;
     }
 
-    private async Task<(Producer<byte[]> Producer, Consumer<byte[]> Stalled, Consumer<byte[]> Healthy)> TwoAsync(
+    private async Task<(Producer<byte[]> Producer, Consumer<byte[]> Stalled, Consumer<byte[]> Healthy)> StartWithTwoConsumersAsync(
         LagPolicy policy, int bufferSize)
     {
         var nodes = new[] { await _world.StartAsync(log: _log), await _world.StartAsync(), await _world.StartAsync() };
@@ -276,7 +276,7 @@ public sealed class StreamLagTests : IDisposable
     private static int Number(byte[] datum) => datum[0];
 
     /// <summary>Prevents automatic reconnects during the test.</summary>
-    private sealed class Never : IBackoff
+    private sealed class OneHourBackoff : IBackoff
     {
         public TimeSpan? NextDelay(TimeSpan now, Quic.RandomSource random) => TimeSpan.FromHours(1);
 

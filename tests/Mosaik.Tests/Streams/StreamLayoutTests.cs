@@ -53,7 +53,7 @@ public sealed class StreamLayoutTests : IDisposable
     });
 
     [Fact]
-    public void A_large_layout_is_compressed_and_a_damaged_block_is_no_layout()
+    public void A_large_layout_is_compressed_and_a_truncated_one_is_ignored()
     {
         var layout = new Layout(
         [

@@ -14,7 +14,7 @@ public sealed class StreamLifetimeTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void A_network_that_is_disposed_always_says_204() => _world.Run(async () =>
+    public void A_disposed_network_always_closes_with_204() => _world.Run(async () =>
     {
         var consumerNode = await _world.StartAsync();
         for (var i = 0; i < 1000; i++)
@@ -40,7 +40,7 @@ public sealed class StreamLifetimeTests : IDisposable
 
     [Theory]
     [InlineData(0), InlineData(1)]
-    public void What_a_withdrawn_producer_still_sends_arrives_before_its_204(int breaks) => _world.Run(async () =>
+    public void Messages_of_a_withdrawn_producer_arrive_before_its_204(int breaks) => _world.Run(async () =>
     {
         var raw = new RawStreamPeer(_world);
         var (node, consumer, connection, stream) = await SubscribeToAsync(raw);
@@ -152,7 +152,7 @@ public sealed class StreamLifetimeTests : IDisposable
     });
 
     [Fact]
-    public void A_full_producer_lets_two_racing_consumers_in_only_once() => _world.Run(async () =>
+    public void Racing_consumers_cannot_exceed_MaxConsumers() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(6);
         var producer = nodes[0].Streams.Produce(new ProducerOptions<long> { MaxConsumers = 1, AcceptIf = _ => true });
@@ -178,13 +178,13 @@ public sealed class StreamLifetimeTests : IDisposable
     });
 
     [Fact]
-    public void A_backoff_that_is_exhausted_ends_the_channel_and_the_slow_schedule_goes_on() => _world.Run(async () =>
+    public void An_exhausted_backoff_closes_the_channel_and_switches_to_the_slow_schedule() => _world.Run(async () =>
     {
-        List<Counting> made = [];
+        List<ThreeRetryBackoff> made = [];
         var node = await _world.StartAsync();
         Func<IBackoff> backoff = () =>
         {
-            made.Add(new Counting());
+            made.Add(new ThreeRetryBackoff());
             return made[^1];
         };
         var consumer = node.Streams.Consume(new ConsumerOptions<long> { StreamId = "lost", Backoff = backoff });
@@ -203,7 +203,7 @@ public sealed class StreamLifetimeTests : IDisposable
     });
 
     [Fact]
-    public void One_consumer_of_fifty_producers_hears_them_all() => _world.Run(async () =>
+    public void One_consumer_receives_from_fifty_producers() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(51);
         var producers = nodes[1..].Select(n => n.Streams.Produce<string>()).ToArray();
@@ -254,7 +254,7 @@ public sealed class StreamLifetimeTests : IDisposable
     }
 
     /// <summary>Grants three delays of a millisecond.</summary>
-    private sealed class Counting : IBackoff
+    private sealed class ThreeRetryBackoff : IBackoff
     {
         private int _left = 3;
 

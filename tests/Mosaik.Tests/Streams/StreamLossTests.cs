@@ -20,7 +20,7 @@ public sealed class StreamLossTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void A_datum_that_the_type_refuses_is_the_only_one_lost_and_the_type_says_why() => _world.Run(async () =>
+    public void Only_a_message_that_its_constructor_rejects_is_lost_and_the_reason_is_reported() => _world.Run(async () =>
     {
         var nodes = (await _world.StartAsync(), await _world.StartAsync(log: _log));
         var producer = nodes.Item1.Streams.Produce<OldReading>(Stream);
@@ -40,7 +40,7 @@ public sealed class StreamLossTests : IDisposable
     });
 
     [Fact]
-    public void A_datum_above_the_limit_is_left_out_and_told_and_the_next_one_arrives() => _world.Run(async () =>
+    public void An_oversized_message_is_skipped_and_reported_and_the_next_one_arrives() => _world.Run(async () =>
     {
         var (consumer, raw) = await ConsumerAsync(Options<byte[]>() with { MaxDatumBytes = 1000 });
         var (connection, bytes) = await StartAsync(raw);
@@ -55,7 +55,7 @@ public sealed class StreamLossTests : IDisposable
     });
 
     [Fact]
-    public void A_pause_of_the_application_loses_nothing_of_a_producer_that_drops_who_does_not_read() => _world.Run(async () =>
+    public void Read_ahead_prevents_loss_from_a_Rust_producer_during_a_pause() => _world.Run(async () =>
     {
         var (consumer, raw) = await ConsumerAsync(Options<int>() with { QueueSize = 100 });
         var (_, bytes) = await StartAsync(raw);
@@ -66,7 +66,7 @@ public sealed class StreamLossTests : IDisposable
     });
 
     [Fact]
-    public void What_is_read_ahead_has_the_limit_that_the_user_gives_and_stays_readable_when_the_node_leaves() => _world.Run(async () =>
+    public void Read_ahead_respects_its_limit_and_stays_readable_after_shutdown() => _world.Run(async () =>
     {
         _world.Transports.StreamWindow = 1000;
         var node = await _world.StartAsync(log: _log);
@@ -87,7 +87,7 @@ public sealed class StreamLossTests : IDisposable
     });
 
     [Fact]
-    public void Being_dropped_as_too_slow_is_told() => _world.Run(async () =>
+    public void Being_dropped_as_too_slow_is_reported() => _world.Run(async () =>
     {
         var (consumer, raw) = await ConsumerAsync(Options<int>());
         var (connection, _) = await StartAsync(raw);
@@ -100,7 +100,7 @@ public sealed class StreamLossTests : IDisposable
     });
 
     [Fact]
-    public void A_callback_that_throws_harms_nobody() => _world.Run(async () =>
+    public void A_throwing_OnLoss_callback_does_not_affect_delivery() => _world.Run(async () =>
     {
         var (consumer, raw) = await ConsumerAsync(Options<bool>() with { OnLoss = _ => throw new FormatException("no") });
         var (_, bytes) = await StartAsync(raw);
@@ -111,7 +111,7 @@ public sealed class StreamLossTests : IDisposable
     });
 
     [Fact]
-    public void Large_datums_that_nobody_reads_hold_up_no_others_of_the_same_node() => _world.Run(async () =>
+    public void Unread_large_messages_do_not_block_other_streams() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var (unread, read) = (nodes[0].Streams.Produce<byte[]>("unread"), nodes[0].Streams.Produce<byte[]>("read"));

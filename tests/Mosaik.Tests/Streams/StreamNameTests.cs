@@ -23,7 +23,7 @@ public sealed class StreamNameTests : IDisposable
     [InlineData(typeof((DateOnly, TimeOnly?)), "(chrono::naive::date::NaiveDate, core::option::Option<chrono::naive::time::NaiveTime>)")]
     [InlineData(typeof(List<int>), null)]
     [InlineData(typeof(StreamNameTests), null)]
-    public void Rust_has_names_of_its_own(Type type, string? name) => Assert.Equal(name, WireNames.GetRustName(type));
+    public void Types_map_to_their_Rust_names(Type type, string? name) => Assert.Equal(name, WireNames.GetRustName(type));
 
     [Fact]
     public void A_consumer_finds_the_stream_by_either_id_and_is_answered_with_it() => _world.Run(async () =>
@@ -63,7 +63,7 @@ public sealed class StreamNameTests : IDisposable
     });
 
     [Fact]
-    public void Lists_of_two_types_meet() => _world.Run(async () =>
+    public void Different_list_types_interoperate() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var producer = nodes[0].Streams.Produce<IList<int>>();
@@ -103,7 +103,7 @@ public sealed class StreamNameTests : IDisposable
     });
 
     [Fact]
-    public void A_stream_with_a_name_of_its_own_has_one_id() => _world.Run(async () =>
+    public void An_explicitly_named_stream_has_one_id() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         node.Streams.Produce<IList<int>>("numbers");

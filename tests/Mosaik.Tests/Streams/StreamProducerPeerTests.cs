@@ -51,7 +51,7 @@ public sealed class StreamProducerPeerTests : IDisposable
     });
 
     [Fact]
-    public void A_datum_that_cannot_be_decoded_ends_the_subscription_where_that_is_wanted() => _world.Run(async () =>
+    public void An_undecodable_message_closes_the_subscription_if_skipping_is_off() => _world.Run(async () =>
     {
         var (consumer, raw) = await ConsumerAsync(new ConsumerOptions<string> { StreamId = Stream, SkipUndecodable = false });
         var (connection, bytes) = await StartAsync(raw);
@@ -146,7 +146,7 @@ public sealed class StreamProducerPeerTests : IDisposable
     });
 
     [Fact]
-    public void Repeated_failures_are_told_once_per_series() => _world.Run(async () =>
+    public void Repeated_failures_are_logged_as_information_only_once() => _world.Run(async () =>
     {
         var (_, raw) = await ConsumerAsync();
         for (var i = 0; i < 4; i++)

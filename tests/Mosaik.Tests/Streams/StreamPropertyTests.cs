@@ -25,14 +25,14 @@ public sealed class StreamPropertyTests
     }
 
     /// <summary>Identifies a message by its producer, the producer's generation and its sequence number.</summary>
-    private readonly record struct Sent(int Producer, int Life, int Number);
+    private readonly record struct Sent(int Producer, int Generation, int Number);
 
     private sealed class Scenario(StreamWorld world, ulong seed)
     {
         private readonly RandomSource _random = new SimulationRandom(seed).Stream("scenario");
         private readonly Network[] _producerNodes = new Network[Producers];
         private readonly Producer<int[]>[] _producers = new Producer<int[]>[Producers];
-        private readonly int[] _lives = new int[Producers];
+        private readonly int[] _generations = new int[Producers];
         private readonly Network[] _consumerNodes = new Network[2];
         private readonly Consumer<int[]>[] _consumers = new Consumer<int[]>[2];
         private readonly List<Sent>[] _received = [[], []];
@@ -61,7 +61,7 @@ public sealed class StreamPropertyTests
 
             await SyncAsync();
             for (var i = 0; i < Producers; i++)
-                _tasks.Add(SendAsync(i, _lives[i]));
+                _tasks.Add(SendAsync(i, _generations[i]));
             for (var fault = 0; fault < 6; fault++)
                 await FaultAsync();
             world.Transports.Links.Heal();
@@ -89,7 +89,7 @@ public sealed class StreamPropertyTests
             switch (_random.NextBelow(3))
             {
                 case 0:
-                    world.Cut(_producerNodes[producer], _consumerNodes[_random.NextBelow(2)]);
+                    world.Partition(_producerNodes[producer], _consumerNodes[_random.NextBelow(2)]);
                     await world.DelayAsync(1 + _random.NextBelow(50));
                     world.Transports.Links.Heal();
                     break;
@@ -98,7 +98,7 @@ public sealed class StreamPropertyTests
                     await world.DelayAsync(_random.NextBelow(10));
                     await StartProducerAsync(producer);
                     await SyncAsync();
-                    _tasks.Add(SendAsync(producer, _lives[producer]));
+                    _tasks.Add(SendAsync(producer, _generations[producer]));
                     break;
                 default:
                     world.Transports.Links.Default = world.Transports.Links.Default with
@@ -111,7 +111,7 @@ public sealed class StreamPropertyTests
 
         private async Task StartProducerAsync(int i)
         {
-            _lives[i]++;
+            _generations[i]++;
             _producerNodes[i] = await world.StartAsync(key: SecretKey.FromText($"producer {i}"));
             _producers[i] = _producerNodes[i].Streams.Produce(
                 new ProducerOptions<int[]> { BufferSize = 4, Lagging = _policy, StallTimeout = TimeSpan.FromSeconds(5) });
@@ -134,7 +134,7 @@ public sealed class StreamPropertyTests
             }
         }
 
-        private async Task SendAsync(int i, int life)
+        private async Task SendAsync(int i, int generation)
         {
             var producer = _producers[i];
             try
@@ -142,7 +142,7 @@ public sealed class StreamPropertyTests
                 for (var number = 0; !_over; number++)
                 {
                     var datum = new int[100];
-                    (datum[0], datum[1], datum[2]) = (i, life, number);
+                    (datum[0], datum[1], datum[2]) = (i, generation, number);
                     await producer.WriteAsync(datum);
                     await world.DelayAsync(0.001 * _random.NextBelow(100));
                 }
@@ -186,7 +186,7 @@ public sealed class StreamPropertyTests
                         if (last is { } before)
                         {
                             Assert.True(
-                                sent.Life > before.Life || (sent.Life == before.Life && sent.Number > before.Number),
+                                sent.Generation > before.Generation || (sent.Generation == before.Generation && sent.Number > before.Number),
                                 $"{sent} came after {before}");
                         }
 

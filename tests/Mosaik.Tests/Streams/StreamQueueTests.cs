@@ -50,7 +50,7 @@ public sealed class StreamQueueTests : IDisposable
     });
 
     [Fact]
-    public void An_undecodable_datum_can_be_skipped_and_is_told_once_a_minute() => _world.Run(async () =>
+    public void Undecodable_messages_can_be_skipped_and_are_logged_once_a_minute() => _world.Run(async () =>
     {
         var log = new ListLogger();
         var node = await _world.StartAsync(log: log);

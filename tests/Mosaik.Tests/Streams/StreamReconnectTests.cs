@@ -14,13 +14,13 @@ public sealed class StreamReconnectTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void After_a_partition_the_stream_goes_on_without_a_duplicate() => _world.Run(async () =>
+    public void After_a_partition_the_stream_resumes_without_duplicates() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync<long>();
         var channel = pair.Consumer.Producers[0];
         await pair.Producer.WriteAsync(1);
         Assert.Equal([1], await _world.TakeAsync(pair.Consumer, 1));
-        _world.Cut(pair.ProducerNode, pair.ConsumerNode);
+        _world.Partition(pair.ProducerNode, pair.ConsumerNode);
         await pair.Producer.WriteAsync(2); // lost when the connection times out
         await _world.UntilAsync(() => !pair.Consumer.IsOnline && !pair.Producer.IsOnline, 35, "both sides notice");
         Assert.Equal(ChannelState.Connecting, channel.State);
@@ -37,14 +37,14 @@ public sealed class StreamReconnectTests : IDisposable
     });
 
     [Fact]
-    public void A_cut_that_heals_in_time_loses_nothing() => _world.Run(async () =>
+    public void A_short_partition_loses_nothing() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync<long>();
         for (var i = 0; i < 100; i++)
         {
             await pair.Producer.WriteAsync(i);
             if (i == 50)
-                _world.Cut(pair.ProducerNode, pair.ConsumerNode);
+                _world.Partition(pair.ProducerNode, pair.ConsumerNode);
         }
 
         await _world.DelayAsync(20);
@@ -108,10 +108,10 @@ public sealed class StreamReconnectTests : IDisposable
 
     [Theory]
     [InlineData(false, true, true), InlineData(false, false, false), InlineData(true, true, false)]
-    public void A_producer_that_begins_a_new_run_is_left_unless_it_answers(bool isPlain, bool answers, bool stays) => _world.Run(async () =>
+    public void A_connection_survives_a_new_run_of_the_producer_only_if_it_responds(bool emulatesRust, bool answers, bool stays) => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
-        var raw = new RawStreamPeer(_world) { IsPlain = isPlain }; // for a Rust node, a new run always means a new process
+        var raw = new RawStreamPeer(_world) { EmulatesRust = emulatesRust }; // for a Rust node, a new run always means a new process
         StreamId stream = "runs";
         var consumer = node.Streams.Consume(new ConsumerOptions<byte> { StreamId = stream });
         await raw.IntroduceAsync(node, stream);
@@ -139,7 +139,7 @@ public sealed class StreamReconnectTests : IDisposable
 
     [Theory]
     [InlineData(20), InlineData(-20)]
-    public void A_producer_whose_clock_is_set_keeps_its_consumers_and_what_waits_for_them(int seconds) => _world.Run(async () =>
+    public void A_producer_keeps_its_consumers_and_backlogs_after_a_clock_jump(int seconds) => _world.Run(async () =>
     {
         _world.Transports.StreamWindow = 50_000;
         var clock = _world.Discovery.Scheduler.CreateClock();
@@ -197,7 +197,7 @@ public sealed class StreamReconnectTests : IDisposable
     });
 
     [Fact]
-    public void A_connection_that_brought_a_datum_starts_the_backoff_over_however_short_it_was() => _world.Run(async () =>
+    public void Any_connection_that_delivered_a_message_resets_the_backoff() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var raw = new RawStreamPeer(_world);
@@ -228,7 +228,7 @@ public sealed class StreamReconnectTests : IDisposable
     });
 
     [Fact]
-    public void One_consumer_of_twenty_producers_hears_them_all() => _world.Run(async () =>
+    public void One_consumer_receives_from_twenty_producers() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(21);
         var producers = nodes[1..].Select(n => n.Streams.Produce<string>()).ToArray();

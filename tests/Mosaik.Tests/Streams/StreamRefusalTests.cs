@@ -16,7 +16,7 @@ public sealed class StreamRefusalTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void An_unknown_consumer_is_sent_away_with_401_syncs_and_is_subscribed() => _world.Run(async () =>
+    public void An_unknown_consumer_gets_401_then_syncs_and_subscribes() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var producer = nodes[0].Streams.Produce<string>();
@@ -30,7 +30,7 @@ public sealed class StreamRefusalTests : IDisposable
     });
 
     [Fact]
-    public void An_unknown_caller_hears_401_before_it_has_said_anything() => _world.Run(async () =>
+    public void An_unknown_caller_gets_401_before_its_handshake() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var raw = new RawStreamPeer(_world);
@@ -140,7 +140,7 @@ public sealed class StreamRefusalTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void Whom_the_predicate_does_not_want_is_told_10403(bool throws) => _world.Run(async () =>
+    public void A_consumer_rejected_by_AcceptIf_gets_10403(bool throws) => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(3);
         nodes[1].Discovery.AddTags("trusted");
@@ -162,7 +162,7 @@ public sealed class StreamRefusalTests : IDisposable
     });
 
     [Fact]
-    public void A_full_producer_says_10509_and_a_freed_place_is_taken_within_two_seconds() => _world.Run(async () =>
+    public void A_full_producer_closes_with_10509_and_a_free_slot_is_filled_within_two_seconds() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(4);
         var producer = nodes[0].Streams.Produce(new ProducerOptions<string> { MaxConsumers = 2 });
@@ -178,7 +178,7 @@ public sealed class StreamRefusalTests : IDisposable
     });
 
     [Fact]
-    public void A_consumer_subscribes_only_where_its_predicate_says_yes() => _world.Run(async () =>
+    public void A_consumer_subscribes_only_to_producers_that_match_SubscribeIf() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(3);
         nodes[1].Streams.Produce<string>();

@@ -52,7 +52,7 @@ public sealed class StreamRuleTests : IDisposable
     });
 
     [Fact]
-    public void Of_two_subscriptions_of_a_peer_the_one_that_stays_is_judged_too() => _world.Run(async () =>
+    public void The_remaining_subscription_of_a_peer_is_still_reevaluated() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         nodes[1].Discovery.AddTags("trusted");
@@ -70,7 +70,7 @@ public sealed class StreamRuleTests : IDisposable
     });
 
     [Fact]
-    public void Reevaluate_asks_rules_that_depend_on_something_else() => _world.Run(async () =>
+    public void Reevaluate_applies_rules_that_depend_on_external_state() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var (accepts, subscribes) = (true, true);
@@ -98,7 +98,7 @@ public sealed class StreamRuleTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void A_ticket_that_ends_ends_the_subscription(bool atConsumer) => _world.Run(async () =>
+    public void An_expired_ticket_closes_the_subscription(bool atConsumer) => _world.Run(async () =>
     {
         var (nodes, producer, consumer, jwt) = await TicketedAsync(atConsumer, seconds: 60);
         var channel = consumer.Producers[0];
@@ -134,21 +134,21 @@ public sealed class StreamRuleTests : IDisposable
         Assert.InRange(channel.Uptime!.Value.TotalSeconds, 249, 300);
 
         // The validator is not called while nothing changes.
-        var asked = jwt.Asked;
+        var asked = jwt.ValidationCount;
         await _world.DelayAsync(50);
-        Assert.Equal(asked, jwt.Asked);
+        Assert.Equal(asked, jwt.ValidationCount);
     });
 
     [Fact]
-    public void Of_several_tickets_the_latest_counts_and_of_several_validators_the_earliest() => _world.Run(async () =>
+    public void Expiration_is_the_latest_per_validator_and_the_earliest_across_validators() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var (alpha, beta) = (new TestJwt([1], "alpha"), new TestJwt([2], "beta"));
         var producer = nodes[0].Streams.Produce(new ProducerOptions<string>().RequireTicket(alpha).RequireTicket(beta));
-        Give(alpha, 30);
-        Give(alpha, 120);
-        Give(beta, 60);
-        Give(beta, -60); // expired: as if it were not there
+        AddTicket(alpha, 30);
+        AddTicket(alpha, 120);
+        AddTicket(beta, 60);
+        AddTicket(beta, -60); // expired: as if it were not there
         var consumer = nodes[1].Streams.Consume<string>();
         await _world.SyncAsync(nodes);
         await _world.WithinAsync(producer.When.Online().WaitAsync());
@@ -157,15 +157,15 @@ public sealed class StreamRuleTests : IDisposable
         await _world.WithinAsync(producer.When.Offline().WaitAsync(), 6);
         await consumer.DisposeAsync();
 
-        void Give(TestJwt jwt, double seconds) => nodes[1].Discovery.AddTicket(
+        void AddTicket(TestJwt jwt, double seconds) => nodes[1].Discovery.AddTicket(
             jwt.Issue(nodes[1].Local.Id, _world.Time.GetUtcNow().AddSeconds(seconds)));
     });
 
     [Fact]
-    public void A_validator_that_throws_says_no() => _world.Run(async () =>
+    public void A_throwing_validator_denies_access() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
-        var producer = nodes[0].Streams.Produce(new ProducerOptions<string>().RequireTicket(new Throwing()));
+        var producer = nodes[0].Streams.Produce(new ProducerOptions<string>().RequireTicket(new ThrowingValidator()));
         nodes[1].Discovery.AddTicket(new Ticket(TestJwt.TestClass, [1]));
         var consumer = nodes[1].Streams.Consume<string>();
         await _world.SyncAsync(nodes);
@@ -174,7 +174,7 @@ public sealed class StreamRuleTests : IDisposable
     });
 
     [Fact]
-    public void Whoever_is_farther_away_than_the_node_allows_is_told_10403_although_it_is_known() => _world.Run(async () =>
+    public void A_known_peer_above_MaxRtt_gets_10403() => _world.Run(async () =>
     {
         _world.Transports.Links.Default = new() { MinLatency = TimeSpan.FromMilliseconds(40), MaxLatency = TimeSpan.FromMilliseconds(40) };
         var near = await _world.Discovery.StartAsync(
@@ -187,17 +187,17 @@ public sealed class StreamRuleTests : IDisposable
     });
 
     [Fact]
-    public void A_producer_becomes_eligible_when_it_comes_nearer_and_stops_being_so_when_it_goes_away() => _world.Run(async () =>
+    public void Producer_eligibility_follows_the_round_trip_time() => _world.Run(async () =>
     {
         SetLatency(100);
         var nodes = await _world.StartManyAsync(2);
         var producer = nodes[0].Streams.Produce<string>();
-        var judged = 0;
+        var evaluations = 0;
         var consumer = nodes[1].Streams.Consume(new ConsumerOptions<string>
         {
             SubscribeIf = peer =>
             {
-                judged++;
+                evaluations++;
                 return peer.RttBelow(TimeSpan.FromMilliseconds(60));
             },
         });
@@ -209,11 +209,11 @@ public sealed class StreamRuleTests : IDisposable
         await PingAsync(30);
         await _world.WithinAsync(consumer.When.Subscribed().WaitAsync(), 3);
         SetLatency(100);
-        judged = 0;
+        evaluations = 0;
         var before = _world.Now;
         await PingAsync(30);
         await _world.WithinAsync(consumer.When.Unsubscribed().WaitAsync(), 3);
-        Assert.InRange(judged, 1, 2 + (int)(_world.Now - before).TotalSeconds); // at most once per second
+        Assert.InRange(evaluations, 1, 2 + (int)(_world.Now - before).TotalSeconds); // at most once per second
 
         void SetLatency(double milliseconds)
         {
@@ -229,7 +229,7 @@ public sealed class StreamRuleTests : IDisposable
     });
 
     [Fact]
-    public void Keep_alives_of_the_producer_are_no_reason_to_ask_it_again() => _world.Run(async () =>
+    public void Keep_alives_of_the_producer_do_not_trigger_a_retry() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var raw = new RawStreamPeer(_world);
@@ -301,7 +301,7 @@ public sealed class StreamRuleTests : IDisposable
         return (nodes, producer, consumer, jwt);
     }
 
-    private sealed class Throwing : ITicketValidator
+    private sealed class ThrowingValidator : ITicketValidator
     {
         public TicketClass Class => TestJwt.TestClass;
 

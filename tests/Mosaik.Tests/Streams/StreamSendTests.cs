@@ -14,7 +14,7 @@ public sealed class StreamSendTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void TrySend_tells_closed_before_offline_before_full() => _world.Run(async () =>
+    public void TrySend_reports_closed_before_offline_before_full() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var producer = nodes[0].Streams.Produce(new ProducerOptions<byte[]> { BufferSize = 1, StallTimeout = Timeout.InfiniteTimeSpan });
@@ -55,7 +55,7 @@ public sealed class StreamSendTests : IDisposable
 
     [Theory]
     [InlineData(1), InlineData(4)]
-    public void With_a_stalled_consumer_exactly_the_buffer_more_than_the_transport_takes_is_accepted(int bufferSize) => _world.Run(async () =>
+    public void A_stalled_consumer_limits_sends_to_the_transport_capacity_plus_the_buffer(int bufferSize) => _world.Run(async () =>
     {
         _world.Transports.StreamWindow = 50_000;
         var pair = await _world.PairAsync(
@@ -98,7 +98,7 @@ public sealed class StreamSendTests : IDisposable
     });
 
     [Fact]
-    public void A_cancelled_write_has_no_effect_and_the_others_go_on() => _world.Run(async () =>
+    public void A_canceled_write_is_not_delivered_and_does_not_affect_others() => _world.Run(async () =>
     {
         var (pair, waiting) = await StalledAsync(count: 3);
         using var cancel = new CancellationTokenSource();
@@ -155,7 +155,7 @@ public sealed class StreamSendTests : IDisposable
     });
 
     [Fact]
-    public void WaitToWrite_waits_for_online_and_room_and_accepts_nothing() => _world.Run(async () =>
+    public void WaitToWrite_waits_until_online_with_capacity_and_reserves_nothing() => _world.Run(async () =>
     {
         var nodes = await _world.StartManyAsync(2);
         var producer = nodes[0].Streams.Produce(new ProducerOptions<byte[]> { BufferSize = 1 });
@@ -176,7 +176,7 @@ public sealed class StreamSendTests : IDisposable
     });
 
     [Fact]
-    public void A_new_consumer_lets_waiting_writes_pass_and_is_not_taken_for_a_stalled_one() => _world.Run(async () =>
+    public void A_new_consumer_unblocks_pending_writes_and_is_not_treated_as_stalled() => _world.Run(async () =>
     {
         var (pair, waiting) = await StalledAsync(stall: TimeSpan.FromSeconds(20));
         await _world.DelayAsync(10);
@@ -191,7 +191,7 @@ public sealed class StreamSendTests : IDisposable
     });
 
     [Fact]
-    public void Flush_waits_for_what_was_accepted_before_and_not_for_more() => _world.Run(async () =>
+    public void Flush_waits_only_for_previously_accepted_messages() => _world.Run(async () =>
     {
         _world.Transports.Links.Default = new() { MinLatency = TimeSpan.FromMilliseconds(50), MaxLatency = TimeSpan.FromMilliseconds(50) };
         var pair = await _world.PairAsync<long>();
@@ -269,7 +269,7 @@ public sealed class StreamSendTests : IDisposable
     });
 
     [Fact]
-    public void Waits_for_the_same_datum_share_one_entry_and_end_when_it_is_handed_over()
+    public void Flushes_of_the_same_message_share_one_waiter_that_completes_when_it_is_written()
     {
         var line = new FlushWaiters(TaskScheduler.Default);
         var third = line.WaitFor(3);

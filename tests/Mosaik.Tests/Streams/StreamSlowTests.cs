@@ -19,7 +19,7 @@ public sealed class StreamSlowTests : IDisposable
 
     [Theory]
     [InlineData(LagPolicy.Disconnect), InlineData(LagPolicy.Skip), InlineData(LagPolicy.SlowProducer)]
-    public void Who_takes_twenty_small_datums_a_second_keeps_its_connection_and_gets_everything(LagPolicy policy) => _world.Run(async () =>
+    public void A_consumer_reading_twenty_messages_a_second_stays_connected_and_loses_nothing(LagPolicy policy) => _world.Run(async () =>
     {
         const int Count = 2500; // more than all intermediate buffers hold
         var pair = await _world.PairAsync(
@@ -42,7 +42,7 @@ public sealed class StreamSlowTests : IDisposable
     });
 
     [Fact]
-    public void Who_stops_taking_is_dropped_after_the_stall_time() => _world.Run(async () =>
+    public void A_consumer_that_stops_reading_is_dropped_after_the_stall_timeout() => _world.Run(async () =>
     {
         var pair = await _world.PairAsync(
             new ProducerOptions<byte[]> { BufferSize = 16, Lagging = LagPolicy.SlowProducer },
@@ -76,7 +76,7 @@ public sealed class StreamSlowTests : IDisposable
     });
 
     [Fact]
-    public void Producers_whose_turn_comes_seldom_keep_their_consumer() => _world.Run(async () =>
+    public void Rarely_read_producers_do_not_drop_a_progressing_consumer() => _world.Run(async () =>
     {
         _world.Transports.StreamWindow = 50_000;
         var nodes = await _world.StartManyAsync(11);
@@ -102,7 +102,7 @@ public sealed class StreamSlowTests : IDisposable
 
     [Theory]
     [InlineData("keep\x01", 0), InlineData("", 0), InlineData("keep\x01took\x01", 5)]
-    public void Only_a_producer_that_asks_for_it_hears_that_something_was_taken(string marks, int atLeast) => _world.Run(async () =>
+    public void Progress_is_reported_only_to_a_producer_that_requests_it(string marks, int atLeast) => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var raw = new RawStreamPeer(_world);
@@ -113,8 +113,8 @@ public sealed class StreamSlowTests : IDisposable
         byte[] start = [.. RawStreamPeer.Handshake(_world.Id, Stream), .. marks.Select(c => (byte)c)];
         BinaryPrimitives.WriteInt32BigEndian(start, start.Length - 4);
         await bytes.WriteAsync(start);
-        var heard = 0;
-        var hearing = HearAsync();
+        var reports = 0;
+        var counting = CountReportsAsync();
 
         // No progress is reported while the application keeps up.
         for (var i = 0; i < 30; i++)
@@ -124,29 +124,29 @@ public sealed class StreamSlowTests : IDisposable
             await _world.DelayAsync(0.1);
         }
 
-        Assert.Equal(0, heard);
+        Assert.Equal(0, reports);
         for (var i = 0; i < 200; i++)
             await bytes.WriteAsync(RawPeer.Frame([1]));
         await _world.DelayAsync(10);
-        Assert.Equal(0, heard); // nothing was taken
+        Assert.Equal(0, reports); // nothing was taken
         for (var i = 0; i < 60; i++)
         {
             await _world.TakeAsync(consumer, 1);
             await _world.DelayAsync(0.1);
         }
 
-        Assert.InRange(heard, atLeast, atLeast + (atLeast > 0 ? 1 : 0)); // one a second
+        Assert.InRange(reports, atLeast, atLeast + (atLeast > 0 ? 1 : 0)); // one a second
         await connection.CloseAsync(CloseCode.GracefulShutdown, "");
-        await hearing;
+        await counting;
 
-        async Task HearAsync()
+        async Task CountReportsAsync()
         {
             try
             {
                 while (true)
                 {
                     Assert.Empty(await RawPeer.ReadFrameAsync(bytes));
-                    heard++;
+                    reports++;
                 }
             }
             catch (TransportException)
@@ -157,7 +157,7 @@ public sealed class StreamSlowTests : IDisposable
     });
 
     [Fact]
-    public void A_consumer_may_say_what_this_version_does_not_know() => _world.Run(async () =>
+    public void Unknown_frames_from_a_consumer_are_ignored_up_to_the_size_limit() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         var producer = node.Streams.Produce<string>();

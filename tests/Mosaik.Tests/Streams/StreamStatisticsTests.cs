@@ -81,7 +81,7 @@ public sealed class StreamStatisticsTests : IDisposable
     });
 
     [Fact]
-    public void Metrics_tell_both_sides()
+    public void Metrics_cover_producers_and_consumers()
     {
         var sums = new Dictionary<string, long>();
         var last = new Dictionary<string, long>();

@@ -110,7 +110,7 @@ internal sealed class StreamWorld : IDisposable
 
     public static IPAddress HostOf(Network node) => node.Local.Endpoint.LocalAddresses[0].Address;
 
-    public void Cut(Network a, Network b) => Transports.Links.Partition([HostOf(a)], [HostOf(b)]);
+    public void Partition(Network a, Network b) => Transports.Links.Partition([HostOf(a)], [HostOf(b)]);
 
     internal sealed class Pair<T>
     {
@@ -140,7 +140,7 @@ internal sealed class RawStreamPeer
     public PeerId Id => _peer.Key.PeerId;
 
     /// <summary>Whether the peer's entry looks like that of a Rust node.</summary>
-    public bool IsPlain { get; init; } = true;
+    public bool EmulatesRust { get; init; } = true;
 
     public IPAddress Host => _peer.Transport.LocalEndPoints[0].Address;
 
@@ -152,7 +152,7 @@ internal sealed class RawStreamPeer
     {
         _startedAtMs ??= _world.Discovery.NowMs;
         var version = new PeerVersion(_startedAtMs.Value, _world.Discovery.NowMs);
-        var entry = (IsPlain ? PeerEntry.Create(_world.Id, _peer.Address, version) : PeerEntry.CreateOwn(_world.Id, _peer.Address, version))
+        var entry = (EmulatesRust ? PeerEntry.Create(_world.Id, _peer.Address, version) : PeerEntry.CreateOwn(_world.Id, _peer.Address, version))
             .AddStreams(default, streams).WithVersion(version);
         Assert.True(await node.Discovery.InsertAsync(entry));
     }

@@ -106,7 +106,7 @@ public sealed class InMemoryDatagramTests : IDisposable
     }
 
     [Fact]
-    public void A_cut_takes_what_is_in_the_air_and_is_one_way_if_asked_for()
+    public void Blocking_a_link_drops_datagrams_in_flight_and_can_be_one_way()
     {
         SendOne(1);
         _net.Links.Block(_a.Address, _b.Address);
@@ -125,7 +125,7 @@ public sealed class InMemoryDatagramTests : IDisposable
     }
 
     [Fact]
-    public void A_crashed_host_hears_and_says_nothing()
+    public void A_crashed_host_neither_receives_nor_sends()
     {
         SendOne(1);
         _b.Crash();

@@ -60,7 +60,7 @@ public sealed class InMemoryTransportTests : IDisposable
     });
 
     [Fact]
-    public void Streams_are_whole_under_loss_and_latency() => Run(async () =>
+    public void Streams_arrive_intact_under_loss_and_latency() => Run(async () =>
     {
         _net.Links.Default = new LinkConditions
         {
@@ -117,7 +117,7 @@ public sealed class InMemoryTransportTests : IDisposable
     });
 
     [Fact]
-    public void A_short_cut_delays_and_a_long_one_ends_both_sides() => Run(async () =>
+    public void A_short_partition_delays_data_and_a_long_one_closes_both_sides() => Run(async () =>
     {
         var (near, far) = await Connect();
         var stream = await near.OpenStreamAsync(TransportStreamDirection.Bidirectional);
@@ -138,7 +138,7 @@ public sealed class InMemoryTransportTests : IDisposable
     });
 
     [Fact]
-    public void A_one_way_cut_ends_the_deaf_side_first() => Run(async () =>
+    public void A_one_way_partition_closes_the_receiving_side_first() => Run(async () =>
     {
         var (near, far) = await Connect();
         var cut = _world.Now;
@@ -151,7 +151,7 @@ public sealed class InMemoryTransportTests : IDisposable
     });
 
     [Fact]
-    public void A_crash_is_silence() => Run(async () =>
+    public void A_crash_is_detected_by_the_idle_timeout() => Run(async () =>
     {
         var (near, far) = await Connect();
         var before = _world.Now;
@@ -164,7 +164,7 @@ public sealed class InMemoryTransportTests : IDisposable
     });
 
     [Fact]
-    public void A_close_that_is_lost_is_noticed_as_silence() => Run(async () =>
+    public void A_lost_close_is_detected_by_the_idle_timeout() => Run(async () =>
     {
         var (near, far) = await Connect();
         _net.Links.Block(B, A);
@@ -182,7 +182,7 @@ public sealed class InMemoryTransportTests : IDisposable
     });
 
     [Fact]
-    public void A_hundred_streams_at_a_time_and_the_next_when_one_has_ended() => Run(async () =>
+    public void Opening_more_than_a_hundred_streams_waits_for_one_to_finish() => Run(async () =>
     {
         var (near, far) = await Connect();
         var streams = new List<ITransportStream>();

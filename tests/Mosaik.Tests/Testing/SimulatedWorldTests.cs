@@ -10,13 +10,13 @@ public sealed class SimulatedWorldTests
 {
     [Theory]
     [InlineData(1UL), InlineData(2UL), InlineData(3UL), InlineData(4UL), InlineData(5UL), InlineData(6UL), InlineData(7UL)]
-    public void Replicas_survive_a_cut_and_a_crash_in_the_same_way_each_time(ulong seed)
+    public void Replicas_survive_a_partition_and_a_crash_deterministically(ulong seed)
     {
-        Assert.Equal(Play(seed), Play(seed));
+        Assert.Equal(RunScenario(seed), RunScenario(seed));
     }
 
     [Fact]
-    public void A_node_that_starts_right_after_a_crash_knows_one_that_lives()
+    public void A_node_started_right_after_a_crash_finds_a_live_peer()
     {
         using var world = new SimulatedWorld();
         world.Run(async () =>
@@ -31,7 +31,7 @@ public sealed class SimulatedWorldTests
     }
 
     [Fact]
-    public void Time_limits_of_conditions_run_by_the_time_of_the_world()
+    public void Condition_timeouts_use_virtual_time()
     {
         using var world = new SimulatedWorld();
         world.Run(async () =>
@@ -63,7 +63,7 @@ public sealed class SimulatedWorldTests
     }
 
     [Fact]
-    public void Nodes_that_start_together_are_different_ones_and_find_each_other()
+    public void Concurrently_started_nodes_have_distinct_ids_and_find_each_other()
     {
         using var world = new SimulatedWorld();
         world.Run(async () =>
@@ -77,7 +77,7 @@ public sealed class SimulatedWorldTests
     }
 
     [Fact]
-    public void Settings_of_the_real_program_do_not_lead_out_of_the_world()
+    public void Production_options_open_no_real_sockets()
     {
         var opened = 0;
         using var world = new SimulatedWorld();
@@ -113,7 +113,7 @@ public sealed class SimulatedWorldTests
     }
 
     /// <summary>Runs a partition and crash scenario, and returns the virtual time at which it finished.</summary>
-    private static DateTimeOffset Play(ulong seed)
+    private static DateTimeOffset RunScenario(ulong seed)
     {
         using var world = new SimulatedWorld(seed);
         world.Run(async () =>

@@ -110,7 +110,7 @@ public sealed class SimulationSchedulerTests
     }
 
     [Fact]
-    public void A_missed_deadline_says_what_was_awaited_and_how_things_stand()
+    public void A_timeout_reports_the_awaited_condition_and_the_current_state()
     {
         _world.Describe = () => "node 1: asleep";
         var timer = _world.TimeProvider.CreateTimer(_ => { }, null, TimeSpan.FromHours(1), Timeout.InfiniteTimeSpan);
@@ -125,7 +125,7 @@ public sealed class SimulationSchedulerTests
     }
 
     [Fact]
-    public void A_wait_that_nothing_can_end_is_found_at_once()
+    public void A_deadlock_is_detected_immediately()
     {
         var never = new Completion(_world);
         var error = Assert.Throws<SimulationException>(() =>
@@ -207,7 +207,7 @@ public sealed class SimulationSchedulerTests
     }
 
     [Fact]
-    public void Exceptions_come_out_as_they_are()
+    public void Exceptions_propagate_unwrapped()
     {
         Assert.Throws<IOException>(() => _world.Run(
             async () =>

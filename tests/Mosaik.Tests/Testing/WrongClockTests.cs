@@ -13,10 +13,10 @@ public sealed class WrongClockTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void A_node_has_the_date_of_a_clock_that_rests_on_the_world_and_of_no_other() => _world.Run(async () =>
+    public void A_custom_clock_applies_only_if_it_wraps_the_virtual_clock() => _world.Run(async () =>
     {
-        var ahead = await _world.StartAsync("one", new NetworkOptions { TimeProvider = new SetClock(_world.Time) { Days = 1 } });
-        var real = await _world.StartAsync("other", new NetworkOptions { TimeProvider = new SetClock(TimeProvider.System) { Days = 1 } });
+        var ahead = await _world.StartAsync("one", new NetworkOptions { TimeProvider = new OffsetClock(_world.Time) { Days = 1 } });
+        var real = await _world.StartAsync("other", new NetworkOptions { TimeProvider = new OffsetClock(TimeProvider.System) { Days = 1 } });
         Assert.Equal((1, 0), (DaysAhead(ahead), DaysAhead(real)));
 
         int DaysAhead(Network node) => (int)Math.Round((node.Discovery.Me.Entry.Version.UpdatedAt - _world.Time.GetUtcNow()).TotalDays);
@@ -24,9 +24,9 @@ public sealed class WrongClockTests : IDisposable
 
     [Theory]
     [InlineData(3, 1, false), InlineData(3, -1, false), InlineData(3, 1, true), InlineData(3, -1, true), InlineData(2, 1, false), InlineData(2, -1, false)]
-    public void A_leader_whose_clock_has_jumped_does_not_keep_a_newcomer_offline(int members, int days, bool isMajority) => _world.Run(async () =>
+    public void A_leader_whose_clock_has_jumped_does_not_keep_a_new_member_offline(int members, int days, bool isMajority) => _world.Run(async () =>
     {
-        var (clock, options) = (new SetClock(_world.Time), isMajority ? GroupOptions.Replicas(members) : null);
+        var (clock, options) = (new OffsetClock(_world.Time), isMajority ? GroupOptions.Replicas(members) : null);
         var leader = await LeadAsync(clock, members, options);
         clock.Days = days;
         await _world.DelayAsync(TimeSpan.FromMinutes(10));
@@ -42,7 +42,7 @@ public sealed class WrongClockTests : IDisposable
     [Fact]
     public void A_leader_stays_when_the_clocks_of_half_its_followers_jump() => _world.Run(async () =>
     {
-        var (leader, clock) = (await LeadAsync(null, 3, null), new SetClock(_world.Time));
+        var (leader, clock) = (await LeadAsync(null, 3, null), new OffsetClock(_world.Time));
         await JoinAsync(clock, null);
         await JoinAsync(clock, null);
         await _world.DelayAsync(TimeSpan.FromSeconds(15));
@@ -71,7 +71,7 @@ public sealed class WrongClockTests : IDisposable
         return groups[0];
     }
 
-    private sealed class SetClock(TimeProvider clock) : ForwardingClock(clock)
+    private sealed class OffsetClock(TimeProvider clock) : ForwardingClock(clock)
     {
         public int Days { get; set; }
 

@@ -32,35 +32,35 @@ public sealed class IdentityProviderTests
         var signature = validator.Signature;
         var (oldToken, newToken) = (Issue(new RsaSecurityKey(rsa) { KeyId = "old" }, "RS256"), Issue(new ECDsaSecurityKey(ecdsa) { KeyId = "new" }, "ES256"));
         Assert.Equal("RS256", Assert.Single(provider.Keys).Algorithm);
-        Assert.Null(validator.Judge(oldToken));
+        Assert.Null(validator.RejectionReason(oldToken));
 
         // Tokens with an unknown key do not trigger a refresh before the minimum interval.
         server.Status = 503;
         for (var i = 0; i < 20; i++)
-            Assert.NotNull(validator.Judge(newToken));
+            Assert.NotNull(validator.RejectionReason(newToken));
         Assert.Equal(2, server.Requests);
         await UntilAsync(() => log.Lines.Count > 0);
-        Assert.Null(validator.Judge(oldToken));
+        Assert.Null(validator.RejectionReason(oldToken));
 
         (server.Keys, server.Status) = (useless, 200);
         await UntilAsync(() => log.Lines.Any(static line => line.ToString().Contains("supported public signing key", StringComparison.Ordinal)));
-        Assert.Null(validator.Judge(oldToken));
+        Assert.Null(validator.RejectionReason(oldToken));
 
         server.Keys = newKey;
         await UntilAsync(() => provider.Keys[0].Algorithm == "ES256");
-        Assert.Null(validator.Judge(newToken));
-        Assert.NotNull(validator.Judge(oldToken));
+        Assert.Null(validator.RejectionReason(newToken));
+        Assert.NotNull(validator.RejectionReason(oldToken));
         Assert.Equal(signature, validator.Signature);
 
         string Issue(SecurityKey key, string algorithm) => new JwtIssuer(JwtKey.From(key, algorithm)) { Issuer = provider.Issuer }.IssueToken(Node.Id);
 
         async Task UntilAsync(Func<bool> isDone)
         {
-            using var patience = new CancellationTokenSource(BusyMachine.Patience);
+            using var timeout = new CancellationTokenSource(BusyMachine.Timeout);
             while (!isDone())
             {
                 clock.Advance(TimeSpan.FromSeconds(30));
-                await Task.Delay(5, patience.Token);
+                await Task.Delay(5, timeout.Token);
             }
         }
     }
@@ -72,7 +72,7 @@ public sealed class IdentityProviderTests
     [InlineData("<html>", 200, "did not return a JSON object")]
     [InlineData("LARGE", 200, "cannot be read")]
     [InlineData("{}", 404, "status 404")]
-    public async Task A_provider_that_is_of_no_use_is_refused_with_the_reason(string page, int status, string reason)
+    public async Task An_unusable_provider_is_rejected_with_the_reason(string page, int status, string reason)
     {
         await using var server = new Server { Page = page.Replace("LARGE", new string(' ', 2_000_000)), Status = status };
         var error = await Assert.ThrowsAsync<IdentityProviderException>(() => IdentityProvider.ConnectAsync(server.Issuer, new() { HttpClient = server.Client }));
@@ -80,7 +80,7 @@ public sealed class IdentityProviderTests
     }
 
     [Fact]
-    public async Task An_address_of_another_kind_is_refused()
+    public async Task Relative_and_insecure_addresses_are_rejected()
     {
         foreach (var address in new[] { new Uri("file:///keys"), new Uri("realm", UriKind.Relative) })
             await Assert.ThrowsAsync<MosaikConfigurationException>(() => IdentityProvider.ConnectAsync(address));

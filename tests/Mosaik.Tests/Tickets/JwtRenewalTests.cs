@@ -27,7 +27,7 @@ public sealed class JwtRenewalTests
     });
 
     [Fact]
-    public void Renewal_keeps_every_kind_of_link_through_failures_and_its_end_ends_them() => Run(async w =>
+    public void Renewal_survives_failures_and_all_links_close_once_it_stops() => Run(async w =>
     {
         var (issuer, members) = Make(w);
         var asked = 0;
@@ -79,7 +79,7 @@ public sealed class JwtRenewalTests
     });
 
     [Fact]
-    public void A_first_token_that_is_none_is_an_error_and_a_late_one_does_not_hang() => Run(async w =>
+    public void An_invalid_first_token_throws_and_a_late_one_times_out() => Run(async w =>
     {
         await Assert.ThrowsAsync<FormatException>(() => JwtRenewal.StartAsync(w.Client, static _ => Task.FromResult("<html>")));
         await Assert.ThrowsAsync<FormatException>(() => JwtRenewal.StartAsync(w.Client, static _ => Task.FromResult(Tokens.Sign("{'exp':5}"))));

@@ -76,9 +76,9 @@ public sealed class JwtTests
         };
         Assert.Equal((algorithm, signer.Fingerprint), (checker.Algorithm, checker.Fingerprint));
         var token = new JwtIssuer(signer).IssueToken(Node.Id);
-        Assert.Null(new JwtValidator(other, checker).Judge(token));
-        Assert.Equal("is not signed by a key that this node trusts", new JwtValidator(other).Judge(token));
-        Assert.NotNull(new JwtValidator(checker).Judge(token[..(token.LastIndexOf('.') + 21)]));
+        Assert.Null(new JwtValidator(other, checker).RejectionReason(token));
+        Assert.Equal("is not signed by a key that this node trusts", new JwtValidator(other).RejectionReason(token));
+        Assert.NotNull(new JwtValidator(checker).RejectionReason(token[..(token.LastIndexOf('.') + 21)]));
         if (checker != signer)
             Assert.Contains("private key", Assert.Throws<InvalidOperationException>(() => new JwtIssuer(checker).Issue(Node.Id)).Message);
 
@@ -94,7 +94,7 @@ public sealed class JwtTests
     }
 
     [Fact]
-    public async Task Tokens_pass_between_this_and_the_handler_of_the_library()
+    public async Task Tokens_interoperate_with_JsonWebTokenHandler()
     {
         var (handler, key) = (new JsonWebTokenHandler(), new SymmetricSecurityKey(Secret));
         var ours = new JwtIssuer(Key) { Issuer = "shop", Audience = "orders", Claims = new() { ["näme"] = "a\"\n\u0001😀" } }.IssueToken(Node.Id);
@@ -105,7 +105,7 @@ public sealed class JwtTests
             Claims = new Dictionary<string, object>(StringComparer.Ordinal) { ["sub"] = Node.Id.ToString(), ["näme"] = "a\"\n\u0001😀" },
             SigningCredentials = new SigningCredentials(key, "HS256"),
         });
-        Assert.Null(new JwtValidator(Key) { Claims = new() { ["näme"] = "a\"\n\u0001😀" } }.Judge(theirs));
+        Assert.Null(new JwtValidator(Key) { Claims = new() { ["näme"] = "a\"\n\u0001😀" } }.RejectionReason(theirs));
     }
 
     [Theory]
@@ -122,7 +122,7 @@ public sealed class JwtTests
     [InlineData("{'exp':@60}", "has no sub")]
     [InlineData("{'sub':'somebody','sub':'NODE','exp':@60}", "is not a signed")]
     [InlineData("['NODE']", "is not a signed")]
-    public void Subject_and_times_are_always_checked(string claims, string? reason) => AssertReason(reason, _plain.Judge(Sign(claims)));
+    public void Subject_and_times_are_always_checked(string claims, string? reason) => AssertReason(reason, _plain.RejectionReason(Sign(claims)));
 
     [Theory]
     [InlineData("'iss':'b','aud':'x','iat':@-60,'exp':@3600,'r':{'b':[1,null],'a':true}", null)]
@@ -145,16 +145,16 @@ public sealed class JwtTests
             MaxAge = TimeSpan.FromMinutes(1),
             Claims = new() { ["r"] = System.Text.Json.Nodes.JsonNode.Parse("""{"a":true,"b":[1,null]}""") },
         };
-        AssertReason(reason, strict.Judge(Sign($"{{'sub':'NODE',{claims}}}")));
+        AssertReason(reason, strict.RejectionReason(Sign($"{{'sub':'NODE',{claims}}}")));
     }
 
     [Fact]
-    public void A_token_counts_until_it_ends_or_is_too_old()
+    public void A_token_is_valid_until_it_expires_or_exceeds_MaxAge()
     {
-        Assert.Equal(Expiration.Never, End(_plain with { AllowNonExpiring = true }, "{'sub':'NODE'}"));
-        Assert.Equal(Now + 51, End(_plain with { MaxAge = TimeSpan.FromMinutes(1) }, "{'sub':'NODE','iat':@-10,'exp':@999}").Time?.ToUnixTimeSeconds());
+        Assert.Equal(Expiration.Never, ExpirationOf(_plain with { AllowNonExpiring = true }, "{'sub':'NODE'}"));
+        Assert.Equal(Now + 51, ExpirationOf(_plain with { MaxAge = TimeSpan.FromMinutes(1) }, "{'sub':'NODE','iat':@-10,'exp':@999}").Time?.ToUnixTimeSeconds());
 
-        static Expiration End(JwtValidator validator, string claims)
+        static Expiration ExpirationOf(JwtValidator validator, string claims)
         {
             Assert.True(validator.TryValidate(Encoding.ASCII.GetBytes(Sign(claims)), Node, out var end));
             return end;
@@ -165,35 +165,35 @@ public sealed class JwtTests
     public void A_copied_token_is_of_no_use_to_another_node()
     {
         var thief = EntryOf("thief");
-        Assert.NotNull(_plain.Judge(Sign(Good), thief));
+        Assert.NotNull(_plain.RejectionReason(Sign(Good), thief));
         var personal = _plain with { NodeClaim = "nonce", AcceptIf = static token => token.Subject == "ada" };
         var token = Sign("{'sub':'ada','nonce':'NODE','exp':@60}");
-        Assert.Null(personal.Judge(token));
-        AssertReason("has nonce", personal.Judge(token, thief));
-        AssertReason("has nonce", (personal with { Subject = "ada" }).Judge(token, thief));
-        AssertReason("has claims that", personal.Judge(Sign("{'sub':'bob','nonce':'NODE','exp':@60}")));
+        Assert.Null(personal.RejectionReason(token));
+        AssertReason("has nonce", personal.RejectionReason(token, thief));
+        AssertReason("has nonce", (personal with { Subject = "ada" }).RejectionReason(token, thief));
+        AssertReason("has claims that", personal.RejectionReason(Sign("{'sub':'bob','nonce':'NODE','exp':@60}")));
     }
 
     [Fact]
     public void The_header_does_not_choose_how_a_token_is_checked()
     {
         var claims = Sign(Good).Split('.')[1];
-        Assert.NotNull(_plain.Judge($"{Part("{'alg':'none'}")}.{claims}."));
-        AssertReason("is not signed with HS256", _plain.Judge(Sign(Good, "{'alg':'none'}")));
-        AssertReason("has an unsupported critical extension", _plain.Judge(Sign(Good, "{'alg':'HS256','crit':['b64']}")));
+        Assert.NotNull(_plain.RejectionReason($"{Part("{'alg':'none'}")}.{claims}."));
+        AssertReason("is not signed with HS256", _plain.RejectionReason(Sign(Good, "{'alg':'none'}")));
+        AssertReason("has an unsupported critical extension", _plain.RejectionReason(Sign(Good, "{'alg':'HS256','crit':['b64']}")));
         var asSecret = new JwtIssuer(JwtKey.Hmac(Pair.PublicBytes.Span)).IssueToken(Node.Id);
-        AssertReason("is not signed with ES256", new JwtValidator(Pair).Judge(asSecret));
+        AssertReason("is not signed with ES256", new JwtValidator(Pair).RejectionReason(asSecret));
     }
 
     [Fact]
-    public void A_token_has_one_spelling_and_no_change_of_it_is_accepted()
+    public void Any_change_to_the_encoding_of_a_token_is_rejected()
     {
         var token = Sign(Good);
-        Assert.Null(_plain.Judge(token));
+        Assert.Null(_plain.RejectionReason(token));
         foreach (var wrong in new[] { token + "=", " " + token, token + ".", token[..^1] + (char)(token[^1] + 1), "", ".." })
-            Assert.NotNull(_plain.Judge(wrong));
+            Assert.NotNull(_plain.RejectionReason(wrong));
         foreach (var header in new[] { "{'alg':7}", "{'alg':'HS256','kid':{}}", "{'alg':'\\ud800'}", "[]", "{" })
-            Assert.NotNull(_plain.Judge($"{Part(header)}.{Part("{'iss':'\\ud800'}")}.AAAA"));
+            Assert.NotNull(_plain.RejectionReason($"{Part(header)}.{Part("{'iss':'\\ud800'}")}.AAAA"));
         var random = new Random(7);
         for (var i = 0; i < 3000; i++)
         {
@@ -204,7 +204,7 @@ public sealed class JwtTests
     }
 
     [Fact]
-    public void What_cannot_work_is_refused_where_it_is_written()
+    public void Invalid_keys_and_options_are_rejected_at_construction()
     {
         Assert.Contains("too short", Assert.Throws<ArgumentException>(() => JwtKey.Hmac("password"u8)).Message);
         Assert.Throws<ArgumentException>(() => JwtKey.Hmac(Secret, "HS512"));

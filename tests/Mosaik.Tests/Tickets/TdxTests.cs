@@ -13,7 +13,7 @@ public sealed class TdxTests
     private static readonly DateTimeOffset Time = DateTimeOffset.FromUnixTimeSeconds(Now);
     private static readonly ECParameters Platform = ECDsa.Create(ECCurve.NamedCurves.nistP256).ExportParameters(true);
 
-    private readonly TdxValidator _any = new(IsOfPlatform) { TimeProvider = Clock() };
+    private readonly TdxValidator _any = new(IsSignedByPlatform) { TimeProvider = Clock() };
 
     [Fact]
     public void Ids_are_those_of_the_vectors()
@@ -31,13 +31,13 @@ public sealed class TdxTests
     }
 
     [Theory, InlineData(4, 584), InlineData(5, 584), InlineData(5, 648)]
-    public void A_quote_is_read_and_no_part_of_one_is(int version, int body)
+    public void A_quote_is_parsed_and_a_truncated_one_is_rejected(int version, int body)
     {
         var bytes = Quote(new byte[64], version, body);
         Assert.True(TdxQuote.TryParse(bytes, out var quote));
         Assert.Equal(new TdxMeasurements { Mrtd = Hex(1), Rtmr0 = Hex(2), Rtmr1 = Hex(3), Rtmr2 = Hex(4), Rtmr3 = Hex(5) }, quote.Measurements);
         Assert.Equal((version, 6, "chain"), (quote.Version, quote.CertificationType, System.Text.Encoding.ASCII.GetString(quote.Certification.Span)));
-        Assert.True(IsOfPlatform(quote));
+        Assert.True(IsSignedByPlatform(quote));
         for (var i = 0; i < bytes.Length; i++)
         {
             Assert.False(TdxQuote.TryParse(bytes.AsSpan(0, i), out _));
@@ -48,7 +48,7 @@ public sealed class TdxTests
     }
 
     [Fact]
-    public void A_ticket_is_judged_by_its_node_its_software_and_its_times()
+    public void A_ticket_is_checked_against_its_node_measurements_and_times()
     {
         var end = Expiration.At(Time.AddHours(1));
         var ticket = TdxTicket.Create(Node, Time.AddSeconds(-10), end, static data => Quote(data));
@@ -73,7 +73,7 @@ public sealed class TdxTests
     }
 
     [Fact]
-    public void What_a_quote_is_bound_to_cannot_be_changed_and_nothing_unpacks_beyond_the_limit()
+    public void The_binding_is_tamper_proof_and_decompression_is_bounded()
     {
         using var compressor = new Compressor();
         using var decompressor = new Decompressor();
@@ -94,7 +94,7 @@ public sealed class TdxTests
 
     private static string Hex(int fill) => Convert.ToHexStringLower(Enumerable.Repeat((byte)fill, 48).ToArray());
 
-    private static bool IsOfPlatform(TdxQuote quote)
+    private static bool IsSignedByPlatform(TdxQuote quote)
     {
         using var key = ECDsa.Create(Platform);
         return quote.AttestationKey.Span.StartsWith(Platform.Q.X) && key.VerifyData(quote.SignedBytes.Span, quote.Signature.Span, HashAlgorithmName.SHA256);

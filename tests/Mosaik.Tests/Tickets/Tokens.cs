@@ -32,7 +32,7 @@ internal static class Tokens
     /// <summary>Signs a token. In the claims, ' stands for a double quote, NODE for the node id, and <c>@-5</c> for five seconds ago.</summary>
     public static string Sign(string claims, string header = "{'alg':'HS256'}")
     {
-        claims = string.Concat(claims.Replace("NODE", Node.Id.ToString()).Split('@').Select(static (part, i) => i == 0 ? part : Timed(part)));
+        claims = string.Concat(claims.Replace("NODE", Node.Id.ToString()).Split('@').Select(static (part, i) => i == 0 ? part : ResolveRelativeTime(part)));
         var signed = $"{Part(header)}.{Part(claims)}";
         return $"{signed}.{Base64Url.EncodeToString(HMACSHA256.HashData(Secret, Encoding.ASCII.GetBytes(signed)))}";
     }
@@ -40,7 +40,7 @@ internal static class Tokens
     public static string Part(string json) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(json.Replace('\'', '"')));
 
     /// <summary>Returns why a token is rejected, or null if it is valid.</summary>
-    public static string? Judge(this JwtValidator validator, string token, PeerEntry? node = null)
+    public static string? RejectionReason(this JwtValidator validator, string token, PeerEntry? node = null)
     {
         var bytes = Encoding.UTF8.GetBytes(token);
         var reason = validator.Explain(bytes, node ?? Node);
@@ -48,7 +48,7 @@ internal static class Tokens
         return reason;
     }
 
-    private static string Timed(string part)
+    private static string ResolveRelativeTime(string part)
     {
         var end = part.IndexOfAny([',', '}']);
         return FormattableString.Invariant($"{Now + long.Parse(part.AsSpan(0, end), provider: null)}{part[end..]}");

@@ -18,7 +18,7 @@ internal readonly record struct EntrySettings(HybridCacheEntryFlags Flags, TimeS
         Min(options?.Expiration ?? defaults?.Expiration ?? DefaultExpiration, MaxExpiration),
         Min(LocalExpirationOf(options) ?? LocalExpirationOf(defaults) ?? DefaultExpiration, MaxExpiration));
 
-    public static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
+    public static TimeSpan Min(TimeSpan first, TimeSpan second) => first < second ? first : second;
 
     public bool Allows(HybridCacheEntryFlags disableFlag) => (Flags & disableFlag) == HybridCacheEntryFlags.None;
 

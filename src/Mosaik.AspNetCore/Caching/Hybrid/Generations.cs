@@ -39,7 +39,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
 
     public static ulong WildcardId { get; } = TagId(Wildcard);
 
-    private IEnumerable<KeyValuePair<ulong, ulong>> Final => cache.GetFinalEntries();
+    private IEnumerable<KeyValuePair<ulong, ulong>> FinalEntries => cache.GetFinalEntries();
 
     public static ulong KeyId(string key) => CacheText.Digest(key) << 2;
 
@@ -119,7 +119,7 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>Copies the generations that another instance held when it was disposed.</summary>
     public void Adopt(Generations previous)
     {
-        foreach (var (id, generation) in previous.Final)
+        foreach (var (id, generation) in previous.FinalEntries)
             cache.Set(id, generation, null, MinIdleLifetime);
     }
 

@@ -31,7 +31,7 @@ internal sealed class LegacyPeers : IAsyncDisposable
     public LegacyPeers(Broadcast<string> channel, Generations generations, Action<InvalidationKind, string> invalidate, Action<PeerId> missed)
     {
         (_channel, _generations) = (channel, generations);
-        _receiving = TaskScheduler.Default.StartForApplication(() => ReceiveAsync(invalidate, missed));
+        _receiving = TaskScheduler.Default.StartApplicationCode(() => ReceiveAsync(invalidate, missed));
     }
 
     /// <summary>

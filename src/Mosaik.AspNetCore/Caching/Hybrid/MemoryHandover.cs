@@ -10,9 +10,9 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// </summary>
 internal sealed class MemoryHandover
 {
-    private static readonly ConditionalWeakTable<IMemoryCache, Lineage> Lineages = [];
+    private static readonly ConditionalWeakTable<IMemoryCache, SharedState> SharedStates = [];
 
-    private readonly Lineage _lineage;
+    private readonly SharedState _shared;
     private readonly Generations _generations;
     private readonly Func<bool> _isStandalone;
     private volatile bool _isClosed;
@@ -23,14 +23,14 @@ internal sealed class MemoryHandover
     /// <param name="isStandalone">Whether only this provider can invalidate its entries. Once false, it must stay false.</param>
     public MemoryHandover(IMemoryCache memory, Generations generations, Func<bool> isStandalone)
     {
-        (_lineage, _generations, _isStandalone) = (Lineages.GetOrAdd(memory, static _ => new Lineage()), generations, isStandalone);
-        lock (_lineage.Lock)
+        (_shared, _generations, _isStandalone) = (SharedStates.GetOrAdd(memory, static _ => new SharedState()), generations, isStandalone);
+        lock (_shared.Lock)
         {
-            if (_lineage.Last is { } previous)
+            if (_shared.Last is { } previous)
             {
-                if (previous._isClosed && previous.IsIntact && IsIntact)
+                if (previous._isClosed && previous.IsReuseSafe && IsReuseSafe)
                 {
-                    _lineage.Epoch++;
+                    _shared.Epoch++;
                     generations.Adopt(previous._generations);
                 }
                 else
@@ -39,26 +39,26 @@ internal sealed class MemoryHandover
                 }
             }
 
-            (Epoch, _lineage.Last) = (_lineage.Epoch, this);
+            (Epoch, _shared.Last) = (_shared.Epoch, this);
         }
     }
 
     /// <summary>The number of handovers so far. A cache entry with a lower epoch was adopted from an earlier provider.</summary>
     public int Epoch { get; }
 
-    private bool IsIntact => !_lineage.IsRevoked && _isStandalone();
+    private bool IsReuseSafe => !_shared.IsRevoked && _isStandalone();
 
     /// <summary>Whether an entry may be served, provided that its generations are current.</summary>
-    public bool Trusts(int epoch) => epoch == Epoch || IsIntact;
+    public bool Trusts(int epoch) => epoch == Epoch || IsReuseSafe;
 
     /// <summary>Invalidates the adopted entries and prevents further handovers, because an invalidation may have been missed.</summary>
-    public void Revoke() => _lineage.IsRevoked = true;
+    public void Revoke() => _shared.IsRevoked = true;
 
     /// <summary>Records that the generations no longer change.</summary>
     public void Close() => _isClosed = true;
 
     /// <summary>The state that all providers of one memory cache share.</summary>
-    private sealed class Lineage
+    private sealed class SharedState
     {
         public bool IsRevoked { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 

@@ -19,7 +19,7 @@ internal sealed partial class MosaikHybridCache
         // reads an L2 cache.
         var caller = new CallerScheduler(TaskScheduler.Current, cancellationToken.CanBeCanceled || request.ReadableL2 is not null ? null : SynchronizationContext.Current);
         await WaitForPendingSetAsync(request.Key).ConfigureAwait(false);
-        return await Join(request, token => caller.RunAsync(() => factory(state, token), WarnCallerBlocked)).WaitAsync(cancellationToken).ConfigureAwait(false);
+        return await JoinOrStartLoad(request, token => caller.RunAsync(() => factory(state, token), WarnCallerBlocked)).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     private void WarnCallerBlocked(TimeSpan delay)
@@ -32,7 +32,7 @@ internal sealed partial class MosaikHybridCache
     /// Joins the load that is in progress for the key. Starts a new load if there is none, or if the key or a tag has been invalidated
     /// since that load started.
     /// </summary>
-    private SharedLoad<T> Join<T>(Request request, Func<CancellationToken, ValueTask<T>> factory)
+    private SharedLoad<T> JoinOrStartLoad<T>(Request request, Func<CancellationToken, ValueTask<T>> factory)
     {
         var id = (request.Key, request.Settings.Flags, typeof(T));
         while (true)
@@ -92,10 +92,10 @@ internal sealed partial class MosaikHybridCache
             return new Payload<T>(value);
         var payload = Serialize(value, out var bytes);
         StoreLocal(request, new LocalEntry<T>(payload, dependencies), bytes, settings.LocalExpiration);
-        if (request.WritableL2 is { } level && FitsSecondLevel(bytes) && _generations.AreCurrent(dependencies))
+        if (request.WritableL2 is { } secondLevel && FitsSecondLevel(bytes) && _generations.AreCurrent(dependencies))
         {
             var entry = new StoredEntry(createdAt, Now + settings.Expiration.Ticks, request.Tags, bytes);
-            _ = RunBoundedAsync(() => WriteSecondLevelAsync(level, request.Key, entry, dependencies[0], isReplacement: false));
+            _ = RunBoundedAsync(() => WriteSecondLevelAsync(secondLevel, request.Key, entry, dependencies[0], isReplacement: false));
         }
 
         // This call skipped the cache read to force a refresh. Remove the value that an earlier SetAsync replicated, or it would be served
@@ -112,7 +112,7 @@ internal sealed partial class MosaikHybridCache
     private async Task<Payload<T>?> FindRemoteAsync<T>(SharedLoad<T> load, Request request)
     {
         var generation = load.Dependencies[0];
-        var entry = request.ReadableL2 is { } level ? await ReadSecondLevelAsync(level, load, request).ConfigureAwait(false) : null;
+        var entry = request.ReadableL2 is { } secondLevel ? await ReadSecondLevelAsync(secondLevel, load, request).ConfigureAwait(false) : null;
         try
         {
             // Skip replicated values that this server set itself: once its memory cache has evicted such a value, the lookup must miss.

@@ -27,11 +27,11 @@ internal sealed partial class MosaikHybridCache
     private int _backgroundWrites;
 
     /// <summary>Reads a valid entry from the L2 cache. A failure is treated as a miss.</summary>
-    private async Task<StoredEntry?> ReadSecondLevelAsync<T>(SecondLevel level, SharedLoad<T> load, Request request)
+    private async Task<StoredEntry?> ReadSecondLevelAsync<T>(SecondLevel secondLevel, SharedLoad<T> load, Request request)
     {
         try
         {
-            if (await level.ReadAsync(request.Key, load.Token).ConfigureAwait(false) is not { } entry || entry.ExpiresAt <= Now
+            if (await secondLevel.ReadAsync(request.Key, load.Token).ConfigureAwait(false) is not { } entry || entry.ExpiresAt <= Now
                 || entry.Value?.Length > _options.MaximumPayloadBytes)
             {
                 return null;
@@ -42,7 +42,7 @@ internal sealed partial class MosaikHybridCache
             var otherTags = entry.Tags.Except(request.Tags, StringComparer.Ordinal).Select(Generations.TagId);
             load.Dependencies = [.. load.Dependencies, .. await _generations.AcquireAsync(otherTags, request.Settings.LocalExpiration).ConfigureAwait(false)];
             var valid = await Task.WhenAll(entry.Tags.Append(Generations.Wildcard).Select(async tag =>
-                await level.ReadMarkAsync(tag, load.Token).ConfigureAwait(false) is { } mark
+                await secondLevel.ReadMarkAsync(tag, load.Token).ConfigureAwait(false) is { } mark
                 && entry.CreatedAt > Math.Max(mark, _generations.RecentRemovalOf(Generations.TagId(tag))))).ConfigureAwait(false);
             return Array.TrueForAll(valid, static isValid => isValid) ? entry : null;
         }
@@ -57,27 +57,27 @@ internal sealed partial class MosaikHybridCache
     /// Starts to write the tag marks that are missing from the L2 cache. The caller must await the outer task before choosing an entry's
     /// creation time, so that the entry is newer than the marks. The inner task completes when the writes have finished.
     /// </summary>
-    private async Task<Task> StartRestoringMarksAsync(SecondLevel level, Request request, Dependency[] generations)
+    private async Task<Task> StartRestoringMarksAsync(SecondLevel secondLevel, Request request, Dependency[] generations)
     {
         var times = await Task.WhenAll(generations.Select(tag => _generations.AgreeOnTimeAsync(tag, NextTime()))).ConfigureAwait(false);
         var now = NextTime(); // another server's clock may be ahead
         return RunBoundedAsync(() => Task.WhenAll(request.Tags.Append(Generations.Wildcard).Select(async (tag, i) =>
         {
-            if (await level.ReadMarkAsync(tag, CancellationToken.None).ConfigureAwait(false) is not null || !_generations.IsCurrent(generations[i]))
+            if (await secondLevel.ReadMarkAsync(tag, CancellationToken.None).ConfigureAwait(false) is not null || !_generations.IsCurrent(generations[i]))
                 return;
-            await LogFailureAsync(level.RestoreMarkAsync(tag, Math.Min(times[i], now), request.Settings.Expiration)).ConfigureAwait(false);
+            await LogFailureAsync(secondLevel.RestoreMarkAsync(tag, Math.Min(times[i], now), request.Settings.Expiration)).ConfigureAwait(false);
 
             // The write may have overwritten the mark of a concurrent removal.
             if (!_generations.IsCurrent(generations[i]))
-                await MarkRemovedAsync(level, tag).ConfigureAwait(false);
+                await MarkRemovedAsync(secondLevel, tag).ConfigureAwait(false);
         })));
     }
 
-    private async Task MarkRemovedAsync(SecondLevel level, string tag)
+    private async Task MarkRemovedAsync(SecondLevel secondLevel, string tag)
     {
         try
         {
-            await level.RemoveTagAsync(tag, NextTime()).ConfigureAwait(false);
+            await secondLevel.RemoveTagAsync(tag, NextTime()).ConfigureAwait(false);
         }
         finally
         {
@@ -90,17 +90,17 @@ internal sealed partial class MosaikHybridCache
     /// overwritten a newer value. The method then writes the current generation's value, or removes the key if that generation has no
     /// value. Tag removals need no such repair, because a mark also invalidates an older entry that is written late.
     /// </summary>
-    private async Task WriteSecondLevelAsync(SecondLevel level, string key, StoredEntry? entry, Dependency generation, bool isReplacement)
+    private async Task WriteSecondLevelAsync(SecondLevel secondLevel, string key, StoredEntry? entry, Dependency generation, bool isReplacement)
     {
         for (var attempt = 1; ; attempt++)
         {
             // Check the generation even if the write fails, because the L2 cache may still have applied it.
-            await LogFailureAsync(level.WriteAsync(key, entry?.Value?.Length > _options.MaximumPayloadBytes ? null : entry, Now)).ConfigureAwait(false);
+            await LogFailureAsync(secondLevel.WriteAsync(key, entry?.Value?.Length > _options.MaximumPayloadBytes ? null : entry, Now)).ConfigureAwait(false);
             if (entry is not null && _memory.TryGetValue(LocalKey(key), out var found) && found is LocalEntry local)
                 local.WrittenAt = _time.GetTimestamp();
             var current = _generations.Find(generation.Id);
             if (attempt == MaxAttempts)
-                _ = RunBoundedAsync(() => RepairLaterAsync(level, key));
+                _ = RunBoundedAsync(() => RepairLaterAsync(secondLevel, key));
             if (current == generation || attempt == MaxAttempts || (entry is null && !current.MayHaveValue))
                 break;
             (generation, entry, isReplacement) = (current, null, true);
@@ -120,7 +120,7 @@ internal sealed partial class MosaikHybridCache
     /// Writes the latest value from <see cref="SharedValues"/> to the L2 cache after a delay. Called when a writer has used up its attempts
     /// because of concurrent sets, and has removed the key instead.
     /// </summary>
-    private async Task RepairLaterAsync(SecondLevel level, string key)
+    private async Task RepairLaterAsync(SecondLevel secondLevel, string key)
     {
         if (!_delayedRepairs.TryAdd(key, true))
             return;
@@ -128,18 +128,18 @@ internal sealed partial class MosaikHybridCache
         _delayedRepairs.TryRemove(key, out _);
         var current = _generations.Find(Generations.KeyId(key));
         if (await _values.FindAsync(current, key).ConfigureAwait(false) is { } value)
-            await WriteSecondLevelAsync(level, key, value.Entry, current, isReplacement: true).ConfigureAwait(false);
+            await WriteSecondLevelAsync(secondLevel, key, value.Entry, current, isReplacement: true).ConfigureAwait(false);
     }
 
     /// <summary>
     /// Removes a key from the L2 cache. Copies that were read from L2 are invalidated even after a failure, since the removal may have been
     /// applied.
     /// </summary>
-    private async Task RemoveSecondLevelAsync(SecondLevel level, string key, InvalidationKind legacyKind)
+    private async Task RemoveSecondLevelAsync(SecondLevel secondLevel, string key, InvalidationKind legacyKind)
     {
         try
         {
-            await level.RemoveAsync(key, CancellationToken.None).ConfigureAwait(false);
+            await secondLevel.RemoveAsync(key, CancellationToken.None).ConfigureAwait(false);
         }
         finally
         {
@@ -150,11 +150,11 @@ internal sealed partial class MosaikHybridCache
     private void OnLegacyInvalidation(InvalidationKind kind, string name)
     {
         _generations.Invalidate(kind == InvalidationKind.Tag ? Generations.TagId(name) : Generations.KeyId(name));
-        if (kind == InvalidationKind.Key && _secondLevel is { } level && _memory.TryGetValue(LocalKey(name), out var found)
+        if (kind == InvalidationKind.Key && _secondLevel is { } secondLevel && _memory.TryGetValue(LocalKey(name), out var found)
             && found is LocalEntry { WrittenAt: not 0 and var writtenAt } && _time.GetElapsedTime(writtenAt) < MaxLegacyDelay)
         {
             _memory.Remove(LocalKey(name));
-            _ = RunBoundedAsync(() => RemoveSecondLevelAsync(level, name, InvalidationKind.Replaced));
+            _ = RunBoundedAsync(() => RemoveSecondLevelAsync(secondLevel, name, InvalidationKind.Replaced));
         }
     }
 

@@ -72,9 +72,9 @@ internal sealed partial class MosaikHybridCache
         }
 
         await publishing.ConfigureAwait(false);
-        if (request.WritableL2 is not { } level)
+        if (request.WritableL2 is not { } secondLevel)
             return;
-        var writing = LogFailureAsync(WriteSecondLevelAsync(level, key, isShared ? entry : null, generation, isReplacement: true));
+        var writing = LogFailureAsync(WriteSecondLevelAsync(secondLevel, key, isShared ? entry : null, generation, isReplacement: true));
 
         // Both tasks log their failures, so only the cancellation is suppressed.
         await Task.WhenAll(restoring, writing).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

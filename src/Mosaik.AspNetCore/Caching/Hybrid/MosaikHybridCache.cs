@@ -65,7 +65,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
 
         // With an L2 cache, entries left by a previous service provider cannot be reused, because processes unknown to this node can change
         // the L2 cache.
-        _handover = isKeyed ? null : new MemoryHandover(_memory, _generations, () => _secondLevel is null && node.Discovery.Driver.Contacts.IsStandalone);
+        _handover = isKeyed ? null : new MemoryHandover(_memory, _generations, () => _secondLevel is null && node.Discovery.Driver.InitialSync.IsStandalone);
 
         // Replicate values only on a private network. Otherwise an unauthorized node could read and forge values that the application
         // assumes are confined to its memory and its L2 cache.
@@ -106,29 +106,29 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         ArgumentNullException.ThrowIfNull(key);
         if (key.Length > _options.MaximumKeyLength)
             return;
-        var level = SecondLevel.AcceptsKey(key) ? _secondLevel : null;
+        var secondLevel = SecondLevel.AcceptsKey(key) ? _secondLevel : null;
         await WaitForPendingSetAsync(key).ConfigureAwait(false);
         _memory.Remove(LocalKey(key));
 
         // Invalidate before removing the key from the L2 cache. If another server writes an old value to the L2 cache after the removal,
         // that server has already received the invalidation and undoes its write.
-        await ChangeKeyAsync(key, level is null ? InvalidationKind.Key : InvalidationKind.Replaced, () => _generations.InvalidateAsync(Generations.KeyId(key))).ConfigureAwait(false);
-        if (level is not null)
-            await RemoveSecondLevelAsync(level, key, InvalidationKind.Key).WaitAsync(cancellationToken).ConfigureAwait(false);
+        await ChangeKeyAsync(key, secondLevel is null ? InvalidationKind.Key : InvalidationKind.Replaced, () => _generations.InvalidateAsync(Generations.KeyId(key))).ConfigureAwait(false);
+        if (secondLevel is not null)
+            await RemoveSecondLevelAsync(secondLevel, key, InvalidationKind.Key).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     public override async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
     {
         if (string.IsNullOrWhiteSpace(tag))
             return;
-        var (id, level) = (Generations.TagId(tag), SecondLevel.AcceptsTag(tag) ? _secondLevel : null);
-        var recording = level is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, NextTime());
+        var (id, secondLevel) = (Generations.TagId(tag), SecondLevel.AcceptsTag(tag) ? _secondLevel : null);
+        var recording = secondLevel is null ? Task.CompletedTask : _generations.RecordRemovalAsync(id, NextTime());
 
         // Invalidate before writing the tag's removal time to the L2 cache, so that a server that concurrently overwrites this time detects
         // the conflict.
         await PublishAsync(Task.WhenAll(recording, _generations.InvalidateAsync(id)), InvalidationKind.Tag, tag).ConfigureAwait(false);
-        if (level is not null)
-            await MarkRemovedAsync(level, tag).WaitAsync(cancellationToken).ConfigureAwait(false);
+        if (secondLevel is not null)
+            await MarkRemovedAsync(secondLevel, tag).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Invalidates all keys or tags concurrently. The base class would wait for each acknowledgement in turn.</summary>

@@ -7,13 +7,13 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// probes get through once both sides have sent one.
 /// </summary>
 /// <remarks>
-/// Each address is probed <see cref="MaxTries"/> times: immediately, after 33 ms, and then at intervals that double up to 2 s. The
+/// Each address is probed <see cref="MaxAttempts"/> times: immediately, after 33 ms, and then at intervals that double up to 2 s. The
 /// addresses come from an untrusted peer, so both the number of addresses and the packet rate are limited.
 /// </remarks>
 internal sealed class PathProbes(RandomSource random)
 {
     /// <summary>Challenges per address.</summary>
-    public const int MaxTries = 9;
+    public const int MaxAttempts = 9;
 
     /// <summary>The maximum number of addresses probed concurrently.</summary>
     public const int MaxAddresses = 40;
@@ -36,7 +36,7 @@ internal sealed class PathProbes(RandomSource random)
     public void Start(TimeSpan startAt, in PathAddress to)
     {
         if ((Find(to) ?? TryAdd(to)) is { } probe)
-            (probe.Tries, probe.DueAt) = (0, startAt);
+            (probe.Attempts, probe.DueAt) = (0, startAt);
     }
 
     /// <summary>
@@ -49,7 +49,7 @@ internal sealed class PathProbes(RandomSource random)
             return known.Data;
         if (TryAdd(to) is not { } probe)
             return null;
-        (probe.Tries, probe.DueAt) = (MaxTries, now + MaxInterval);
+        (probe.Attempts, probe.DueAt) = (MaxAttempts, now + MaxInterval);
         return probe.Data;
     }
 
@@ -59,9 +59,9 @@ internal sealed class PathProbes(RandomSource random)
         for (var i = 0; i < _probes.Count; i++)
         {
             var probe = _probes[i];
-            if (now < probe.DueAt || probe.Tries == MaxTries)
+            if (now < probe.DueAt || probe.Attempts == MaxAttempts)
                 continue;
-            var interval = InitialInterval * (1 << probe.Tries++);
+            var interval = InitialInterval * (1 << probe.Attempts++);
             probe.DueAt = now + (interval < MaxInterval ? interval : MaxInterval);
             if (!_rate.TryTake(now))
                 continue;
@@ -77,7 +77,7 @@ internal sealed class PathProbes(RandomSource random)
     {
         for (var i = _probes.Count - 1; i >= 0; i--)
         {
-            if (_probes[i].Tries == MaxTries && now >= _probes[i].DueAt)
+            if (_probes[i].Attempts == MaxAttempts && now >= _probes[i].DueAt)
                 _probes.RemoveAt(i);
         }
     }
@@ -117,7 +117,7 @@ internal sealed class PathProbes(RandomSource random)
 
         public ulong Data { get; } = data;
 
-        public int Tries { get; set; }
+        public int Attempts { get; set; }
 
         public TimeSpan DueAt { get; set; }
     }

@@ -136,7 +136,7 @@ internal sealed class ReceiveSupervisor : IDisposable
     /// </summary>
     private void RunWatchdog()
     {
-        var seen = 0L;
+        var runsAtLastCheck = 0L;
         lock (_lock)
         {
             while (!_isClosed)
@@ -144,24 +144,24 @@ internal sealed class ReceiveSupervisor : IDisposable
                 Volatile.Write(ref _isWatching, true);
                 if (Monitor.Wait(_lock, _watchInterval))
                     continue; // signaled early: wait for a full interval again
-                if (Volatile.Read(ref _runs) is var runs && runs != seen)
+                if (Volatile.Read(ref _runs) is var runs && runs != runsAtLastCheck)
                 {
-                    seen = runs;
+                    runsAtLastCheck = runs;
                     continue;
                 }
 
                 // Replace the thread if it is still running the same continuation as at the previous check.
                 var state = Volatile.Read(ref _state);
-                if (IsRunning(state) && Volatile.Read(ref _runs) == seen)
+                if (IsRunning(state) && Volatile.Read(ref _runs) == runsAtLastCheck)
                     Replace(state);
                 Volatile.Write(ref _isWatching, false);
                 Interlocked.MemoryBarrier();
 
                 // Run increments _runs before it sets _state. Check both, because a continuation that was already counted may have just
                 // started without waking the watchdog.
-                if (!_isClosed && Volatile.Read(ref _runs) == seen && !IsRunning(Volatile.Read(ref _state)))
+                if (!_isClosed && Volatile.Read(ref _runs) == runsAtLastCheck && !IsRunning(Volatile.Read(ref _state)))
                     Monitor.Wait(_lock);
-                seen = Volatile.Read(ref _runs); // waking up counts as the first check
+                runsAtLastCheck = Volatile.Read(ref _runs); // waking up counts as the first check
             }
         }
     }

@@ -293,10 +293,10 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
         // If the catalog lists a peer that has the cache, that peer has already reported all other members. Otherwise, wait until the seed
         // nodes or peer discovery respond.
-        var contacts = _context.Discovery.Driver.Contacts;
+        var contacts = _context.Discovery.Driver.InitialSync;
         var isSearching = contacts is { LooksForPeers: true, SinceFirstContact: null };
         if ((listed.Count > 0 ? TimeSpan.Zero : contacts.TimeLeft()) is { } left && (left == TimeSpan.Zero || !isSearching))
-            _core.Settle(hasFoundAllMembers: left == TimeSpan.Zero, _context.Now);
+            _core.OnKnownPeersConnected(hasFoundAllMembers: left == TimeSpan.Zero, _context.Now);
     }
 
     /// <summary>

@@ -8,7 +8,7 @@ namespace Mosaik.Caching.Protocol;
 internal sealed class CacheClock(long offset)
 {
     /// <summary>The largest valid timestamp. It is well past the year 9999, but small enough to avoid arithmetic overflow.</summary>
-    public const long MaxStamp = 1L << 62;
+    public const long MaxTimestamp = 1L << 62;
 
     private long _offset = offset;
     private long _last;

@@ -17,7 +17,7 @@ internal sealed partial class CacheCore
         var sender = RecordAnnounced(message.From, message.Before);
         var isNewMember = UpdateSender(sender, node, message);
         foreach (var status in message.Writers)
-            RecordAnnouncedIndirectly(status.Id, status.Known, status.Known.Stamp, now);
+            RecordAnnouncedIndirectly(status.Id, status.Known, status.Known.Timestamp, now);
         if (sender.Known.Number < message.Lost.Number)
             SkipWrites(sender, message.Lost);
 
@@ -31,21 +31,21 @@ internal sealed partial class CacheCore
         AdvanceKnown(sender, message);
         foreach (var renewal in message.Renewals)
             Renew(renewal, arrival);
-        HandleAnswers(sender, arrival);
-        HandleQuestions(sender, message);
+        HandleResponses(sender, arrival);
+        HandleRequests(sender, message);
         if (isNewMember)
             _lookups.OnMembersChanged(now);
         Advance();
     }
 
     /// <summary>Records that a writer has made the given writes, and adds the writer if it is new.</summary>
-    private Writer RecordAnnounced(ulong id, WriteMark writes)
+    private Writer RecordAnnounced(ulong id, WriteWatermark writes)
     {
         if (_writers.Find(id) is not { } writer)
         {
             // Writes that predate all local values cannot have changed those values, so there is no need to request a resend.
             writer = _writers.Add(id);
-            if (writes.Number > 0 && writes.Stamp < Table.EarliestStamp)
+            if (writes.Number > 0 && writes.Timestamp < Table.EarliestTimestamp)
                 SkipWrites(writer, writes);
         }
 
@@ -58,7 +58,7 @@ internal sealed partial class CacheCore
     /// Records writes that a message reports for a writer other than its sender. Reports about this node are ignored. Old writes of an
     /// unknown writer are also ignored, because that writer may already have been pruned.
     /// </summary>
-    private void RecordAnnouncedIndirectly(ulong id, WriteMark writes, long writtenAt, TimeSpan now)
+    private void RecordAnnouncedIndirectly(ulong id, WriteWatermark writes, long writtenAt, TimeSpan now)
     {
         if (id != _id && writes.Number > 0 && (_writers.Find(id) is not null || WriterSet.IsRecent(writtenAt, _clock.Read(now))))
             RecordAnnounced(id, writes);
@@ -80,7 +80,7 @@ internal sealed partial class CacheCore
             sender.IsRefillChecked = false;
         (sender.Node, sender.LastReceivedAt, sender.HasLeft, sender.ValueCount) = (node, _tick, false, message.ValueCount);
         (sender.IsExtended, sender.IsTransferring, sender.Clock) = (message.IsExtended, message.IsTransferring, Math.Max(sender.Clock, message.Clock));
-        if (!message.IsBrief || message.To != 0)
+        if (!message.OmitsWatermarks || message.To != 0)
             sender.ReceivesFromUs = localStatus.IsReceiving;
 
         // The sender is making progress if it acknowledges new messages. Incoming data also counts as progress, because the sender's
@@ -89,7 +89,7 @@ internal sealed partial class CacheCore
             sender.ProgressAt = _tick;
         (sender.Confirmed, sender.Echo) = (Math.Max(sender.Confirmed, localStatus.Known.Number), Math.Max(sender.Echo, message.Echo));
         sender.HasUnacknowledged |= message.After != message.Before;
-        if (message.WantsReceipt || message.Questions.Count > 0)
+        if (message.WantsAck || message.LookupRequests.Count > 0)
             ScheduleReply(sender);
         if (sender.IsMember && !sender.IsRefillChecked && message.ValueCount > Table.ValidValues)
             _refill.Schedule();
@@ -116,15 +116,15 @@ internal sealed partial class CacheCore
         _lookups.OnEntry(entry, arrival.Now); // the renewal may revive an entry that seemed expired
     }
 
-    private void HandleAnswers(Writer sender, Arrival arrival)
+    private void HandleResponses(Writer sender, Arrival arrival)
     {
-        foreach (var answer in arrival.Message.Answers)
+        foreach (var response in arrival.Message.LookupResponses)
         {
-            if (answer.To != _id)
+            if (response.To != _id)
                 continue;
-            if (answer.Record is { } record)
+            if (response.Record is { } record)
                 Merge(record, arrival);
-            _lookups.OnAnswer(sender.Id, answer.Id, answer.IsBusy, arrival.Now);
+            _lookups.OnResponse(sender.Id, response.Id, response.IsBusy, arrival.Now);
         }
 
         if (arrival.Message.Page is not { } page || page.To != _id || !_refill.OnPage(sender, page, IsSenderUpToDate(arrival), _tick))
@@ -133,15 +133,15 @@ internal sealed partial class CacheCore
             Merge(record, arrival);
     }
 
-    private void HandleQuestions(Writer sender, CacheMessage message)
+    private void HandleRequests(Writer sender, CacheMessage message)
     {
-        foreach (var question in message.Questions)
+        foreach (var lookup in message.LookupRequests)
         {
-            if (_questionCount < CacheSettings.MaxPending && _questionBytes < CacheSettings.MaxValueBytes)
+            if (_lookupRequestCount < CacheSettings.MaxPending && _lookupRequestBytes < CacheSettings.MaxValueBytes)
             {
-                sender.Questions.Enqueue(question);
-                _questionCount++;
-                _questionBytes += question.Key.Length;
+                sender.LookupRequests.Enqueue(lookup);
+                _lookupRequestCount++;
+                _lookupRequestBytes += lookup.Key.Length;
             }
         }
 
@@ -168,7 +168,7 @@ internal sealed partial class CacheCore
     {
         var (version, now) = (record.Version, arrival.Now);
         if (version.Writer != arrival.Message.From)
-            RecordAnnouncedIndirectly(version.Writer, new WriteMark(version.Number, arrival.Message.Clock), version.Stamp, now);
+            RecordAnnouncedIndirectly(version.Writer, new WriteWatermark(version.Number, arrival.Message.Clock), version.Timestamp, now);
         var current = Table.Find(record.Key);
         var isLater = current is null || version.IsAfter(current.Version);
         if (!isLater && (version != current!.Version || Table.CanServe(current, now))) // if current were null, isLater would be true
@@ -184,7 +184,7 @@ internal sealed partial class CacheCore
             AnnouncedUsedAt = usedAt,
         };
         if (entry.IsLiveAt(now) && key.Length + record.Value!.Length <= _settings.MaxEntryBytes // a live entry has a value
-            && (version.Stamp > _writers.LatestDroppedStamp || IsSenderUpToDate(arrival)))
+            && (version.Timestamp > _writers.LatestDroppedTimestamp || IsSenderUpToDate(arrival)))
         {
             Put(entry, current, now);
         }

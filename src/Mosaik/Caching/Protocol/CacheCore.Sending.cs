@@ -10,16 +10,16 @@ internal sealed partial class CacheCore
     private const int MaxResentValues = 1024;
 
     /// <summary>
-    /// The maximum age of a value in a message that omits the sender's write watermarks (<see cref="CacheMessage.IsBrief"/>). An older
+    /// The maximum age of a value in a message that omits the sender's write watermarks (<see cref="CacheMessage.OmitsWatermarks"/>). An older
     /// value may have been overwritten by a write that the receiver no longer stores. The receiver needs the watermarks to rule that out.
     /// </summary>
-    private const long MaxBriefAge = 100 * TimeSpan.TicksPerMillisecond;
+    private const long MaxAgeWithoutWatermarks = 100 * TimeSpan.TicksPerMillisecond;
 
     private readonly Queue<Writer> _replyQueue = [];
     private readonly Queue<CacheRenewal> _renewals = [];
-    private int _questionCount, _questionBytes;
+    private int _lookupRequestCount, _lookupRequestBytes;
     private bool _isHeartbeatDue = true;
-    private bool _asksForReceipts;
+    private bool _requestsAcks;
     private bool _prefersUnicast;
     private long _sentAt;
     private int _messageNumber;
@@ -81,20 +81,20 @@ internal sealed partial class CacheCore
         else
         {
             to = _replyQueue.TryDequeue(out var next) ? next : _refillServer.Recipient!; // without a queued reply, a refill page must be due
-            (to.IsDue, to.HasUnacknowledged) = (false, false);
-            AddAnswers(message, to, now);
+            (to.IsReplyQueued, to.HasUnacknowledged) = (false, false);
+            AddLookupResponses(message, to, now);
             message.Page = _refillServer.TakeDue(to, now);
         }
 
         if (to is not null)
             (message.To, message.Recipient, message.Echo) = (to.Id, to.Node, to.Clock);
         message.IsTransferring = !_transfers.IsIdle;
-        message.IsBrief = !isHeartbeat && !NeedsMarks(message) && _writers.AreAllExtended;
-        if (!message.IsBrief)
+        message.OmitsWatermarks = !isHeartbeat && !NeedsWatermarks(message) && _writers.AreAllExtended;
+        if (!message.OmitsWatermarks)
             _writers.AddStatuses(message.Writers, message.Clock);
         else if (to is not null)
             message.Writers.Add(new WriterStatus(to.Id, to.Known, to.LastReceivedAt is not null));
-        if (to is null && !message.IsBrief)
+        if (to is null && !message.OmitsWatermarks)
             _sentAt = _tick;
         return message;
     }
@@ -103,22 +103,22 @@ internal sealed partial class CacheCore
     /// Whether a message must include the sender's write watermarks, because the receiver may have to validate its values with
     /// <see cref="WriterSet.IsSenderUpToDate"/>.
     /// </summary>
-    private static bool NeedsMarks(CacheMessage message)
+    private static bool NeedsWatermarks(CacheMessage message)
     {
         foreach (var record in message.Writes)
         {
-            if (record.Value is not null && message.Clock - record.Version.Stamp > MaxBriefAge)
+            if (record.Value is not null && message.Clock - record.Version.Timestamp > MaxAgeWithoutWatermarks)
                 return true;
         }
 
-        return message.Page is not null || message.Chunk is not null || message.Answers.Exists(static a => a.Record is not null);
+        return message.Page is not null || message.Chunk is not null || message.LookupResponses.Exists(static a => a.Record is not null);
     }
 
     private void ScheduleReply(Writer writer)
     {
-        if (!writer.IsDue)
+        if (!writer.IsReplyQueued)
             _replyQueue.Enqueue(writer);
-        writer.IsDue = true;
+        writer.IsReplyQueued = true;
     }
 
     private void FillBroadcast(CacheMessage message, TimeSpan now)
@@ -129,13 +129,13 @@ internal sealed partial class CacheCore
         message.After = _log.Sent;
         for (var bytes = 0; bytes < _settings.MessageBytes && _renewals.TryDequeue(out var renewal); bytes += renewal.Key.Length + CacheRecord.Overhead)
             message.Renewals.Add(renewal);
-        _lookups.TakeDue(message.Questions);
+        _lookups.TakeDue(message.LookupRequests);
         AddRequests(message);
 
         // Do not request an acknowledgement in every message. Otherwise, two nodes that are both waiting for a third node would exchange
         // acknowledgements endlessly.
-        message.WantsReceipt = _asksForReceipts || (_receipts.AreAwaited && message.After != message.Before);
-        (_isHeartbeatDue, _asksForReceipts) = (false, false);
+        message.WantsAck = _requestsAcks || (_acks.AreAwaited && message.After != message.Before);
+        (_isHeartbeatDue, _requestsAcks) = (false, false);
     }
 
     private void AddInvalidations(CacheMessage message)
@@ -145,8 +145,8 @@ internal sealed partial class CacheCore
             var match = _log.NextMatch;
             if (match == KeyMatch.Exact)
                 break;
-            var (pattern, stamp, number) = _log.Take();
-            message.Invalidations.Add(new CacheInvalidation(match, pattern, new CacheVersion(stamp, _id, number)));
+            var (pattern, timestamp, number) = _log.Take();
+            message.Invalidations.Add(new CacheInvalidation(match, pattern, new CacheVersion(timestamp, _id, number)));
             bytes += pattern.Length + CacheRecord.Overhead;
         }
     }
@@ -160,11 +160,11 @@ internal sealed partial class CacheCore
         for (var bytes = 0; bytes < _settings.MessageBytes && _log.HasUnsent && _log.NextMatch == KeyMatch.Exact; bytes += CacheRecord.Overhead)
         {
             var isResend = _log.Sent.Number < _log.HighestSent;
-            var (key, stamp, number) = _log.Take();
+            var (key, timestamp, number) = _log.Take();
             var entry = Table.Find(key);
             if (entry?.SentIn == _messageNumber)
                 continue;
-            var record = new CacheRecord(key, new CacheVersion(stamp, _id, number));
+            var record = new CacheRecord(key, new CacheVersion(timestamp, _id, number));
             if (entry is not null && !record.Version.IsAfter(entry.Version))
             {
                 var hasValue = number > _log.HighestSent - MaxResentValues && Table.CanServe(entry, now);
@@ -181,19 +181,19 @@ internal sealed partial class CacheCore
         }
     }
 
-    private void AddAnswers(CacheMessage message, Writer to, TimeSpan now)
+    private void AddLookupResponses(CacheMessage message, Writer to, TimeSpan now)
     {
-        for (var bytes = 0; bytes < _settings.MessageBytes && to.Questions.TryDequeue(out var question); bytes += CacheRecord.Overhead)
+        for (var bytes = 0; bytes < _settings.MessageBytes && to.LookupRequests.TryDequeue(out var request); bytes += CacheRecord.Overhead)
         {
-            var (id, key, claim) = question;
-            (_questionCount, _questionBytes) = (_questionCount - 1, _questionBytes - key.Length);
+            var (id, key, claim) = request;
+            (_lookupRequestCount, _lookupRequestBytes) = (_lookupRequestCount - 1, _lookupRequestBytes - key.Length);
             CacheRecord? record = null;
             if (Table.Find(key) is { } entry && Table.CanServe(entry, now))
             {
                 // A large value is sent in chunks instead of in the response. The requesting node repeats its lookup until all chunks have
                 // arrived.
                 if (entry.Value?.Length > _settings.ChunkBytes && to.IsExtended
-                    && (_transfers.Contains(to, entry.Version) || _transfers.TryAdd(to, entry, question: id)))
+                    && (_transfers.Contains(to, entry.Version) || _transfers.TryAdd(to, entry, lookupId: id)))
                 {
                     continue;
                 }
@@ -201,11 +201,11 @@ internal sealed partial class CacheCore
                 record = CacheRecord.Of(entry, now);
             }
 
-            message.Answers.Add(new CacheAnswer(to.Id, id, _lookups.HasPriority(key, claim, to.Id), record));
+            message.LookupResponses.Add(new LookupResponse(to.Id, id, _lookups.HasPriority(key, claim, to.Id), record));
             bytes += record?.Bytes ?? 0;
         }
 
-        if (to.Questions.Count > 0)
+        if (to.LookupRequests.Count > 0)
             ScheduleReply(to);
     }
 

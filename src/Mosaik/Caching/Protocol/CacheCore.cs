@@ -21,10 +21,10 @@ internal sealed partial class CacheCore
     private readonly WriterSet _writers;
     private readonly WriteLog _log;
     private readonly LookupSet _lookups;
-    private readonly Receipts _receipts;
+    private readonly AckTracker _acks;
     private readonly Refill _refill;
     private readonly RefillServer _refillServer;
-    private readonly Transfers _transfers;
+    private readonly ChunkSender _transfers;
     private long _tick;
 
     /// <summary>Creates an empty cache.</summary>
@@ -37,9 +37,9 @@ internal sealed partial class CacheCore
         Table = new CacheTable(settings.MaxBytes, _writers.OnDropped);
         _log = new WriteLog(settings.LoggedWrites);
         _lookups = new LookupSet(id, settings, _writers, _clock);
-        _receipts = new Receipts(settings, _writers);
+        _acks = new AckTracker(settings, _writers);
         _refill = new Refill(settings, _writers, Table);
-        _transfers = new Transfers(settings, Table, _writers);
+        _transfers = new ChunkSender(settings, Table, _writers);
         _refillServer = new RefillServer(settings, Table, _transfers);
     }
 
@@ -48,17 +48,17 @@ internal sealed partial class CacheCore
 
     public CacheTable Table { get; }
 
-    /// <inheritdoc cref="Transfers.OldestWrite"/>
+    /// <inheritdoc cref="ChunkSender.OldestWrite"/>
     public long OldestTransfer => _transfers.OldestWrite;
 
     /// <summary>Lookups that have a result. The driver drains this queue.</summary>
     public Queue<Lookup> Completed => _lookups.Completed;
 
-    /// <inheritdoc cref="Receipts.Delivered"/>
-    public long Delivered => _receipts.Delivered;
+    /// <inheritdoc cref="AckTracker.Delivered"/>
+    public long Delivered => _acks.Delivered;
 
-    /// <inheritdoc cref="LookupSet.IsSettled"/>
-    public bool IsSettled => _lookups.IsSettled;
+    /// <inheritdoc cref="LookupSet.AreKnownPeersConnected"/>
+    public bool AreKnownPeersConnected => _lookups.AreKnownPeersConnected;
 
     /// <summary>Whether no further members are expected to appear.</summary>
     public bool HasFoundAllMembers { get; private set; }
@@ -76,7 +76,7 @@ internal sealed partial class CacheCore
         .Where(w => w.IsMember && (_tick - w.LastReceivedAt > CacheSettings.HeartbeatTicks || (IsWaiting && _tick > w.ProgressAt)))
         .Select(static w => w.Node.GetValueOrDefault());
 
-    private bool IsWaiting => _receipts.AreAwaited || _lookups.IsAsking || !_transfers.IsIdle;
+    private bool IsWaiting => _acks.AreAwaited || _lookups.HasPending || !_transfers.IsIdle;
 
     /// <summary>Resets a node's timeouts during a bulk transfer to or from that node, because the transfer delays its messages.</summary>
     public void OnTransferring(PeerId node)
@@ -103,14 +103,14 @@ internal sealed partial class CacheCore
     public long RemoveByPrefix(byte[] prefix, TimeSpan now)
     {
         var version = new CacheVersion(_clock.Next(now), _id, _log.Written.Number + 1);
-        _log.Append(prefix, version, version.Stamp, KeyMatch.Prefix, isAwaited: true);
+        _log.Append(prefix, version, version.Timestamp, KeyMatch.Prefix, isAwaited: true);
         Invalidate([new CacheInvalidation(KeyMatch.Prefix, prefix, version)]);
-        AwaitReceipts();
+        AwaitAcks();
         return version.Number;
     }
 
     /// <summary>Returns a node that has not acknowledged a completed write but may still be running, or null if there is no such node.</summary>
-    public PeerId? FindUnconfirmed(long number) => _receipts.FindUnconfirmed(number)?.Node;
+    public PeerId? FindUnconfirmed(long number) => _acks.FindUnconfirmed(number)?.Node;
 
     /// <summary>Starts a lookup on the other nodes after a local miss.</summary>
     /// <param name="key">The key.</param>
@@ -132,12 +132,12 @@ internal sealed partial class CacheCore
     /// <summary>Records that all peers discovered so far have connected, so that calls no longer wait for peers to connect.</summary>
     /// <param name="hasFoundAllMembers">True if discovery is not expected to find further peers.</param>
     /// <param name="now">The current time.</param>
-    public void Settle(bool hasFoundAllMembers, TimeSpan now)
+    public void OnKnownPeersConnected(bool hasFoundAllMembers, TimeSpan now)
     {
         HasFoundAllMembers |= hasFoundAllMembers;
-        if (!IsSettled)
+        if (!AreKnownPeersConnected)
         {
-            _lookups.IsSettled = true;
+            _lookups.AreKnownPeersConnected = true;
             _lookups.OnMembersChanged(now);
         }
 
@@ -159,7 +159,7 @@ internal sealed partial class CacheCore
     {
         var clock = _clock.Read(now);
         if (++_tick == _settings.ResponseTicks || _tick == CacheSettings.DiscoveryTicks)
-            Settle(hasFoundAllMembers: _tick == CacheSettings.DiscoveryTicks, now);
+            OnKnownPeersConnected(hasFoundAllMembers: _tick == CacheSettings.DiscoveryTicks, now);
         foreach (var writer in _writers.All)
             CheckWriter(writer, clock);
         _writers.Prune(clock);
@@ -167,44 +167,44 @@ internal sealed partial class CacheCore
         if (invalidated > 0)
             _refill.Schedule();
         Table.Sweep(now, clock - TombstoneRetention);
-        if (IsSettled)
-            _receipts.OnTick(_tick);
+        if (AreKnownPeersConnected)
+            _acks.OnTick(_tick);
         _log.Trim();
         _transfers.OnTick(_tick);
         _lookups.OnTick(_tick, now);
         _refillServer.OnTick(_tick);
-        _asksForReceipts = _receipts.AreAwaited || !_transfers.IsIdle;
-        _isHeartbeatDue |= !HasFoundAllMembers || _asksForReceipts || _tick - _sentAt >= CacheSettings.HeartbeatTicks;
+        _requestsAcks = _acks.AreAwaited || !_transfers.IsIdle;
+        _isHeartbeatDue |= !HasFoundAllMembers || _requestsAcks || _tick - _sentAt >= CacheSettings.HeartbeatTicks;
         Advance();
         return invalidated;
     }
 
-    private long Write(byte[] key, byte[]? value, Expiry expiry, long stamp, TimeSpan now, bool isAwaited)
+    private long Write(byte[] key, byte[]? value, Expiry expiry, long timestamp, TimeSpan now, bool isAwaited)
     {
         var current = Table.Find(key);
-        var version = new CacheVersion(stamp, _id, _log.Written.Number + 1);
+        var version = new CacheVersion(timestamp, _id, _log.Written.Number + 1);
         Invariant.Holds(current is null || version.IsAfter(current.Version), "a local write has a later version than "
             + "the stored entry");
         key = current?.Key ?? key;
         _log.Append(key, version, _clock.Read(now), KeyMatch.Exact, isAwaited);
         Put(new CacheEntry(key, version, value) { ExpiresAt = now + expiry.Lifetime, Sliding = expiry.Sliding, UsedAt = now, AnnouncedUsedAt = now }, current, now);
         if (isAwaited)
-            AwaitReceipts();
+            AwaitAcks();
         return version.Number;
     }
 
-    private void AwaitReceipts()
+    private void AwaitAcks()
     {
-        _receipts.Await(_log.Written.Number);
-        AdvanceReceipts();
+        _acks.Await(_log.Written.Number);
+        AdvanceAcks();
     }
 
-    private void AdvanceReceipts()
+    private void AdvanceAcks()
     {
-        if (!IsSettled)
+        if (!AreKnownPeersConnected)
             return;
-        _receipts.Advance();
-        _log.Release(_receipts.Delivered);
+        _acks.Advance();
+        _log.Release(_acks.Delivered);
     }
 
     /// <summary>
@@ -216,7 +216,7 @@ internal sealed partial class CacheCore
         Table.DropAll(CacheInvalidation.MatcherOf(invalidations));
         foreach (var invalidation in invalidations)
             _writers.OnDropped(invalidation.Version);
-        _lookups.OnMissed(invalidations.Max(static i => i.Version.Stamp));
+        _lookups.OnMissed(invalidations.Max(static i => i.Version.Timestamp));
     }
 
     private void Put(CacheEntry entry, CacheEntry? replaced, TimeSpan now)
@@ -257,15 +257,15 @@ internal sealed partial class CacheCore
     /// <summary>
     /// Stops waiting for missing writes. Their keys are unknown, so all values up to their latest timestamp are marked as possibly stale.
     /// </summary>
-    private void SkipWrites(Writer writer, WriteMark writes)
+    private void SkipWrites(Writer writer, WriteWatermark writes)
     {
         MarkKnown(writer, writes);
-        _writers.OnDropped(new CacheVersion(writes.Stamp, writer.Id, writes.Number));
-        Table.MarkStaleUpTo(writes.Stamp);
-        _lookups.OnMissed(writes.Stamp);
+        _writers.OnDropped(new CacheVersion(writes.Timestamp, writer.Id, writes.Number));
+        Table.MarkStaleUpTo(writes.Timestamp);
+        _lookups.OnMissed(writes.Timestamp);
     }
 
-    private static void MarkKnown(Writer writer, WriteMark writes)
+    private static void MarkKnown(Writer writer, WriteWatermark writes)
     {
         writer.Known = writes;
         writer.StalledFor = writer.ReconnectingFor = 0;
@@ -281,9 +281,9 @@ internal sealed partial class CacheCore
     private void Advance()
     {
         _transfers.Advance();
-        if (!IsSettled)
+        if (!AreKnownPeersConnected)
             return;
-        AdvanceReceipts();
+        AdvanceAcks();
         _refill.Advance(_tick);
         IsWarm |= (HasFoundAllMembers && _refill.IsIdle) || _tick >= CacheSettings.WarmupTicks;
     }

@@ -5,7 +5,7 @@ namespace Mosaik.Caching.Protocol;
 
 /// <summary>
 /// The only message type of the cache protocol, which is either broadcast or sent to one node. A writer is one instance of the cache on a
-/// node, and a watermark (<see cref="WriteMark"/>) is a position in a writer's sequence of writes. All values and watermarks in a message
+/// node, and a watermark (<see cref="WriteWatermark"/>) is a position in a writer's sequence of writes. All values and watermarks in a message
 /// are captured at the same instant.
 /// </summary>
 internal sealed class CacheMessage
@@ -22,16 +22,16 @@ internal sealed class CacheMessage
     public int ValueCount { get; init; }
 
     /// <summary>Whether the sender requests an acknowledgement.</summary>
-    public bool WantsReceipt { get; set; }
+    public bool WantsAck { get; set; }
 
     /// <summary>The watermark up to which the sender has discarded its writes and can no longer resend them.</summary>
-    public WriteMark Lost { get; set; }
+    public WriteWatermark Lost { get; set; }
 
     /// <summary>The sender's watermark before the writes in this message.</summary>
-    public WriteMark Before { get; set; }
+    public WriteWatermark Before { get; set; }
 
     /// <summary>The sender's watermark after the writes in this message.</summary>
-    public WriteMark After { get; set; }
+    public WriteWatermark After { get; set; }
 
     public List<WriterStatus> Writers { get; } = [];
 
@@ -41,9 +41,9 @@ internal sealed class CacheMessage
     /// <summary>The entries with a sliding expiration that the sender has read.</summary>
     public List<CacheRenewal> Renewals { get; } = [];
 
-    public List<CacheQuestion> Questions { get; } = [];
+    public List<LookupRequest> LookupRequests { get; } = [];
 
-    public List<CacheAnswer> Answers { get; } = [];
+    public List<LookupResponse> LookupResponses { get; } = [];
 
     public List<CacheRequest> Requests { get; } = [];
 
@@ -68,7 +68,7 @@ internal sealed class CacheMessage
     /// Whether <see cref="Writers"/> omits all writers except the recipient, which keeps the message size independent of the number of
     /// nodes.
     /// </summary>
-    public bool IsBrief { get; set; }
+    public bool OmitsWatermarks { get; set; }
 
     /// <summary>Whether the sender has large values to send.</summary>
     public bool IsTransferring { get; set; }
@@ -85,7 +85,7 @@ internal sealed class CacheMessage
     public CacheRecord? Assembled { get; set; }
 
     /// <summary>Whether the message carries data, as opposed to only a heartbeat or an acknowledgement.</summary>
-    public bool HasData => After != Before || Chunk is not null || Page is not null || Answers.Count > 0;
+    public bool HasData => After != Before || Chunk is not null || Page is not null || LookupResponses.Count > 0;
 
     /// <summary>Returns the status that the message reports for a writer, or the default if it reports none.</summary>
     public WriterStatus StatusOf(ulong writer)
@@ -105,7 +105,7 @@ internal sealed class CacheMessage
 /// receiving messages from that writer.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct WriterStatus(ulong Id, WriteMark Known, bool IsReceiving);
+internal readonly record struct WriterStatus(ulong Id, WriteWatermark Known, bool IsReceiving);
 
 /// <summary>A cache entry in a message. Its durations are relative to the message's send time.</summary>
 /// <param name="Key">The key.</param>
@@ -146,14 +146,14 @@ internal readonly record struct CacheRenewal(byte[] Key, CacheVersion Version);
 /// Asks the other nodes for the value of a key (a "question" in docs/protocol/cache.md). See <see cref="Lookup"/> for the fields.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct CacheQuestion(long Id, byte[] Key, long Claim);
+internal readonly record struct LookupRequest(long Id, byte[] Key, long ClaimTimestamp);
 
 /// <summary>
 /// The response to a lookup request. <c>Record</c> holds the value if the responder has it. <c>IsBusy</c> means that the responder is
 /// computing the value, or has priority to compute it.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct CacheAnswer(ulong To, long Id, bool IsBusy, CacheRecord? Record);
+internal readonly record struct LookupResponse(ulong To, long Id, bool IsBusy, CacheRecord? Record);
 
 /// <summary>
 /// A request to one writer. If <c>IsForPage</c> is true, it requests page <c>Number</c> of a <see cref="Refill"/>. Otherwise, it requests a

@@ -41,18 +41,18 @@ internal sealed class CacheTable
     public long Evictions { get; private set; }
 
     /// <summary>A lower bound on the timestamps of the values that are not marked as possibly stale.</summary>
-    public long EarliestStamp { get; private set; } = long.MaxValue;
+    public long EarliestTimestamp { get; private set; } = long.MaxValue;
 
     public CacheEntry? Find(ReadOnlySpan<byte> key) => _bySpan.TryGetValue(key, out var entry) ? entry : null;
 
     /// <summary>Whether an entry may be sent to other nodes: it has an unexpired value that no missed write can have changed.</summary>
-    public bool CanServe(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.MayBeStale && entry.Version.Stamp > _staleUpTo;
+    public bool CanServe(CacheEntry entry, TimeSpan now) => entry.IsLiveAt(now) && !entry.MayBeStale && entry.Version.Timestamp > _staleUpTo;
 
     /// <summary>Sets how much memory the node can spare for this cache, and evicts entries until the table fits.</summary>
     public void Limit(long bytes, TimeSpan now)
     {
         _limit = Math.Min(bytes, _maxBytes);
-        MakeRoom(0, isTombstone: false, now);
+        EvictToFit(0, isTombstone: false, now);
     }
 
     /// <summary>Adds or replaces the entry of a key, and evicts other entries as needed.</summary>
@@ -64,21 +64,21 @@ internal sealed class CacheTable
             entry.Uses = entry.Value is null ? default : replaced.Uses;
         }
 
-        MakeRoom(entry.Bytes, entry.Value is null, now);
+        EvictToFit(entry.Bytes, entry.Value is null, now);
         Link(entry);
         _entries[entry.Key] = entry;
         if (entry.Value is not null)
-            EarliestStamp = Math.Min(EarliestStamp, entry.Version.Stamp);
+            EarliestTimestamp = Math.Min(EarliestTimestamp, entry.Version.Timestamp);
     }
 
     /// <summary>
     /// Records that this node has missed writes up to a timestamp. This can happen for every received message, so the expensive scan for
     /// affected values is deferred to <see cref="ExpireStale"/>.
     /// </summary>
-    public void MarkStaleUpTo(long stamp)
+    public void MarkStaleUpTo(long timestamp)
     {
-        if (stamp >= EarliestStamp)
-            _staleUpTo = Math.Max(_staleUpTo, stamp);
+        if (timestamp >= EarliestTimestamp)
+            _staleUpTo = Math.Max(_staleUpTo, timestamp);
     }
 
     /// <summary>
@@ -94,23 +94,23 @@ internal sealed class CacheTable
         var count = 0;
         for (var entry = _values.First; entry is not null; entry = entry.Next)
         {
-            if (entry.MayBeStale || entry.Version.Stamp > _staleUpTo)
+            if (entry.MayBeStale || entry.Version.Timestamp > _staleUpTo)
                 continue;
             var end = now + (within * (++count * GoldenRatio % 1));
             (entry.MayBeStale, entry.ExpiresAt) = (true, end < entry.ExpiresAt ? end : entry.ExpiresAt);
         }
 
         ValidValues -= count;
-        (EarliestStamp, _staleUpTo) = (_staleUpTo + 1, -1);
+        (EarliestTimestamp, _staleUpTo) = (_staleUpTo + 1, -1);
         return count;
     }
 
     /// <summary>
-    /// Scans the next batch of values and frees the expired ones. Also drops the tombstones older than <paramref name="keptFrom"/>.
+    /// Scans the next batch of values and frees the expired ones. Also drops the tombstones older than <paramref name="tombstoneCutoff"/>.
     /// </summary>
-    public void Sweep(TimeSpan now, long keptFrom)
+    public void Sweep(TimeSpan now, long tombstoneCutoff)
     {
-        while (_tombstones.First is { } tombstone && tombstone.Version.Stamp < keptFrom)
+        while (_tombstones.First is { } tombstone && tombstone.Version.Timestamp < tombstoneCutoff)
             Drop(tombstone);
         _nextSwept ??= _values.First;
         for (var left = Math.Max(MinSweptPerTick, ValueCount / TicksPerSweep); left > 0 && _nextSwept is { } entry; left--)
@@ -118,7 +118,7 @@ internal sealed class CacheTable
             _nextSwept = entry.Next;
             if (entry.IsLiveAt(now))
                 continue;
-            if (entry.Version.Stamp < keptFrom)
+            if (entry.Version.Timestamp < tombstoneCutoff)
                 Drop(entry);
             else
                 Put(new CacheEntry(entry.Key, entry.Version, null), entry, now);
@@ -148,7 +148,7 @@ internal sealed class CacheTable
         }
     }
 
-    private void MakeRoom(int bytes, bool isTombstone, TimeSpan now)
+    private void EvictToFit(int bytes, bool isTombstone, TimeSpan now)
     {
         while (Bytes + bytes > _limit)
         {

@@ -25,18 +25,18 @@ internal static class CacheWire
             output.Id(message.From);
             output.Number(message.Clock);
             output.Number(message.ValueCount);
-            output.Flag(message.WantsReceipt);
+            output.Flag(message.WantsAck);
 
             // Older nodes cannot read invalidations, so the base fields report these writes as lost. An older node then treats all entries
             // that the writes may have changed as stale. The actual watermarks are sent in the extension fields.
             var hasInvalidations = message.Invalidations.Count > 0;
-            output.Mark(hasInvalidations ? message.After : message.Lost);
-            output.Mark(hasInvalidations ? message.After : message.Before);
-            output.Mark(message.After);
+            output.Watermark(hasInvalidations ? message.After : message.Lost);
+            output.Watermark(hasInvalidations ? message.After : message.Before);
+            output.Watermark(message.After);
             output.List(message.Writers, static (ref o, status) =>
             {
                 o.Id(status.Id);
-                o.Mark(status.Known);
+                o.Watermark(status.Known);
                 o.Flag(status.IsReceiving);
             });
             output.List(message.Writes, static (ref o, record) => o.Record(record));
@@ -45,19 +45,19 @@ internal static class CacheWire
                 o.Bytes(renewal.Key);
                 o.Version(renewal.Version);
             });
-            output.List(message.Questions, static (ref o, question) =>
+            output.List(message.LookupRequests, static (ref o, lookup) =>
             {
-                o.Number(question.Id);
-                o.Bytes(question.Key);
-                o.Stamp(question.Claim);
+                o.Number(lookup.Id);
+                o.Bytes(lookup.Key);
+                o.Timestamp(lookup.ClaimTimestamp);
             });
-            output.List(message.Answers, static (ref o, answer) =>
+            output.List(message.LookupResponses, static (ref o, response) =>
             {
-                o.Id(answer.To);
-                o.Number(answer.Id);
-                o.Flag(answer.IsBusy);
-                o.Flag(answer.Record is not null);
-                if (answer.Record is { } record)
+                o.Id(response.To);
+                o.Number(response.Id);
+                o.Flag(response.IsBusy);
+                o.Flag(response.Record is not null);
+                if (response.Record is { } record)
                     o.Record(record);
             });
             output.List(message.Requests, static (ref o, request) =>
@@ -101,16 +101,16 @@ internal static class CacheWire
             From = input.Id(),
             Clock = input.Clock(),
             ValueCount = (int)input.Number(int.MaxValue),
-            WantsReceipt = input.Flag(),
-            Lost = input.Mark(),
-            Before = input.Mark(),
-            After = input.Mark(),
+            WantsAck = input.Flag(),
+            Lost = input.Watermark(),
+            Before = input.Watermark(),
+            After = input.Watermark(),
         };
-        input.List(message.Writers, static (ref i) => new WriterStatus(i.Id(), i.Mark(), i.Flag()), WriterSet.MaxWriters);
+        input.List(message.Writers, static (ref i) => new WriterStatus(i.Id(), i.Watermark(), i.Flag()), WriterSet.MaxWriters);
         input.List(message.Writes, static (ref i) => i.Record());
         input.List(message.Renewals, static (ref i) => new CacheRenewal(i.Key(), i.Version()));
-        input.List(message.Questions, static (ref i) => new CacheQuestion(i.Number(), i.Key(), i.Stamp()));
-        input.List(message.Answers, static (ref i) => new CacheAnswer(i.Id(), i.Number(), i.Flag(), i.Flag() ? i.Record() : null));
+        input.List(message.LookupRequests, static (ref i) => new LookupRequest(i.Number(), i.Key(), i.Timestamp()));
+        input.List(message.LookupResponses, static (ref i) => new LookupResponse(i.Id(), i.Number(), i.Flag(), i.Flag() ? i.Record() : null));
         input.List(message.Requests, static (ref i) => new CacheRequest(i.Id(), i.Flag(), i.Number()), WriterSet.MaxWriters + 1);
         if (input.Flag())
         {
@@ -128,13 +128,13 @@ internal static class CacheWire
 
     private static void WriteExtension(ref Output output, CacheMessage message)
     {
-        output.Flag(message.IsBrief);
+        output.Flag(message.OmitsWatermarks);
         output.Flag(message.IsTransferring);
         output.Flag(message.To != 0);
         if (message.To != 0)
         {
             output.Id(message.To);
-            output.Stamp(message.Echo);
+            output.Timestamp(message.Echo);
         }
 
         output.List(message.Invalidations, static (ref o, invalidation) =>
@@ -145,8 +145,8 @@ internal static class CacheWire
         });
         if (message.Invalidations.Count > 0)
         {
-            output.Mark(message.Lost);
-            output.Mark(message.Before);
+            output.Watermark(message.Lost);
+            output.Watermark(message.Before);
         }
 
         output.Flag(message.Chunk is not null);
@@ -159,15 +159,15 @@ internal static class CacheWire
 
     private static void ReadExtension(ref Input input, CacheMessage message)
     {
-        (message.IsExtended, message.IsBrief, message.IsTransferring) = (true, input.Flag(), input.Flag());
+        (message.IsExtended, message.OmitsWatermarks, message.IsTransferring) = (true, input.Flag(), input.Flag());
         if (input.Flag())
-            (message.To, message.Echo) = (input.Id(), input.Stamp());
+            (message.To, message.Echo) = (input.Id(), input.Timestamp());
         input.List(
             message.Invalidations,
             static (ref i) => new CacheInvalidation(i.Flag() ? KeyMatch.Prefix : KeyMatch.Digest, i.Key(), i.Version()),
             CacheInvalidation.MaxPerMessage);
         if (message.Invalidations.Count > 0)
-            (message.Lost, message.Before) = (input.Mark(), input.Mark());
+            (message.Lost, message.Before) = (input.Watermark(), input.Watermark());
         if (!input.Flag())
             return;
         var chunk = message.Chunk = new CacheChunk(
@@ -197,17 +197,17 @@ internal static class CacheWire
 
         public void Bytes(byte[] bytes) => _writer.WriteBytes(bytes);
 
-        public void Stamp(long stamp) => Number(clock - stamp);
+        public void Timestamp(long timestamp) => Number(clock - timestamp);
 
-        public void Mark(WriteMark mark)
+        public void Watermark(WriteWatermark mark)
         {
             Number(mark.Number);
-            Stamp(mark.Stamp);
+            Timestamp(mark.Timestamp);
         }
 
         public void Version(CacheVersion version)
         {
-            Stamp(version.Stamp);
+            Timestamp(version.Timestamp);
             Id(version.Writer);
             Number(version.Number);
         }
@@ -249,19 +249,19 @@ internal static class CacheWire
 
         public ulong Id() => Check(_reader.TryReadRaw(sizeof(ulong), out var id)) ? BinaryPrimitives.ReadUInt64LittleEndian(id) : 0;
 
-        public long Number(long max = CacheClock.MaxStamp) => Check(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
+        public long Number(long max = CacheClock.MaxTimestamp) => Check(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
 
         public bool Flag() => Check(_reader.TryReadBool(out var flag)) && flag;
 
         public long Clock() => _clock = Number();
 
-        public long Stamp() => _clock - Number(_clock);
+        public long Timestamp() => _clock - Number(_clock);
 
         public byte[] Key() => Check(_reader.TryReadBytes(CacheSettings.MaxKeyBytes, out var key)) ? key.ToArray() : [];
 
-        public WriteMark Mark() => new(Number(), Stamp());
+        public WriteWatermark Watermark() => new(Number(), Timestamp());
 
-        public CacheVersion Version() => new(Stamp(), Id(), Number());
+        public CacheVersion Version() => new(Timestamp(), Id(), Number());
 
         public CacheRecord Record(bool isChunk = false)
         {

@@ -3,7 +3,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Caching.Protocol;
 
 /// <summary>
-/// Reassembles large values from the chunks that <see cref="Transfers"/> sends. It buffers at most one value per sender. If a chunk is
+/// Reassembles large values from the chunks that <see cref="ChunkSender"/> sends. It buffers at most one value per sender. If a chunk is
 /// lost, the value is discarded, and the next read of its key fetches it from the other nodes.
 /// </summary>
 /// <param name="self">The id of the local cache instance. Messages addressed to other ids are ignored.</param>

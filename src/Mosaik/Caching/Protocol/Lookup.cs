@@ -3,18 +3,18 @@ namespace Mosaik.Caching.Protocol;
 /// <summary>A query to the other nodes after a local miss. Concurrent callers for the same key share it.</summary>
 /// <param name="id">The id that matches responses to this lookup.</param>
 /// <param name="key">The key.</param>
-/// <param name="claim">
+/// <param name="claimTimestamp">
 /// The timestamp at which this node claimed the right to compute the value if no node has it. Among competing nodes, the earliest claim
 /// wins. It is 0 for a read without a value factory.
 /// </param>
 /// <param name="tick">The timer tick at which the lookup started.</param>
-internal sealed class Lookup(long id, byte[] key, long claim, long tick)
+internal sealed class Lookup(long id, byte[] key, long claimTimestamp, long tick)
 {
     public long Id => id;
 
     public byte[] Key => key;
 
-    public long Claim => claim;
+    public long ClaimTimestamp => claimTimestamp;
 
     public long StartedAt { get; } = tick;
 
@@ -39,14 +39,14 @@ internal sealed class Lookup(long id, byte[] key, long claim, long tick)
     public long RoundStartedAt { get; set; } = tick;
 
     /// <summary>Whether the lookup request is in the send queue.</summary>
-    public bool IsDue { get; set; }
+    public bool IsRequestQueued { get; set; }
 }
 
 /// <summary>The state of a <see cref="Lookup"/>.</summary>
 internal enum LookupState
 {
     /// <summary>The lookup is waiting for responses.</summary>
-    Asking,
+    Pending,
 
     /// <summary>A value was found.</summary>
     Found,

@@ -10,7 +10,7 @@ namespace Mosaik.Caching.Protocol;
 /// <remarks>Enumeration is deterministic, because dictionaries enumerate in slot order, which does not depend on hash codes.</remarks>
 internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet writers, CacheClock clock)
 {
-    private readonly Dictionary<long, Lookup> _asking = [];
+    private readonly Dictionary<long, Lookup> _pending = [];
     private readonly Dictionary<byte[], Lookup> _reads = new(KeyBytes.Comparer);
     private readonly Dictionary<byte[], Lookup> _claims = new(KeyBytes.Comparer);
     private readonly Queue<Lookup> _due = [];
@@ -23,9 +23,9 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     /// Whether this node has connected to the peers discovered so far, or has timed out. Until then, a lookup cannot conclude that no node
     /// has the value.
     /// </summary>
-    public bool IsSettled { get; set; }
+    public bool AreKnownPeersConnected { get; set; }
 
-    public bool IsAsking => _asking.Count > 0;
+    public bool HasPending => _pending.Count > 0;
 
     public bool HasDue => _due.Count > 0;
 
@@ -37,19 +37,19 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
             return lookup;
         lookup = new Lookup(++_lastId, key, hasFactory ? clock.Next(now) : 0, tick);
         table.Add(key, lookup);
-        _asking.Add(lookup.Id, lookup);
-        if (_asking.Count > CacheSettings.MaxPending)
+        _pending.Add(lookup.Id, lookup);
+        if (_pending.Count > CacheSettings.MaxPending)
             CompleteAsMiss(lookup, now);
         else if (!TryCompleteAsMiss(lookup, now))
-            QueueQuestion(lookup);
+            QueueRequest(lookup);
         return lookup;
     }
 
     /// <summary>Removes a lookup that has finished or has no more waiters.</summary>
     public void Remove(Lookup lookup)
     {
-        _asking.Remove(lookup.Id);
-        var table = lookup.Claim == 0 ? _reads : _claims;
+        _pending.Remove(lookup.Id);
+        var table = lookup.ClaimTimestamp == 0 ? _reads : _claims;
         if (table.TryGetValue(lookup.Key, out var current) && current == lookup)
             table.Remove(lookup.Key);
     }
@@ -57,7 +57,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     /// <summary>Whether this node's claim on a key has priority over another node's claim.</summary>
     public bool HasPriority(byte[] key, long claim, ulong claimant) =>
         claim != 0 && _claims.TryGetValue(key, out var own)
-        && (own.State == LookupState.Computing || (own.Claim != claim ? own.Claim < claim : self < claimant));
+        && (own.State == LookupState.Computing || (own.ClaimTimestamp != claim ? own.ClaimTimestamp < claim : self < claimant));
 
     /// <summary>
     /// Handles a new entry: completes the lookups that wait for its key, or marks a running computation for that key as superseded.
@@ -69,30 +69,30 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         if (_claims.Count == 0 || !_claims.TryGetValue(entry.Key, out var claim))
             return;
         if (claim.State == LookupState.Computing)
-            Supersede(claim, entry.Version.Stamp);
+            Supersede(claim, entry.Version.Timestamp);
         else if (entry.IsLiveAt(now))
             CompleteWithEntry(claim, entry);
     }
 
     /// <summary>
-    /// Handles missed writes up to <paramref name="stamp"/>. Their keys are unknown, so all computations that had started by then are
+    /// Handles missed writes up to <paramref name="timestamp"/>. Their keys are unknown, so all computations that had started by then are
     /// marked as superseded.
     /// </summary>
-    public void OnMissed(long stamp)
+    public void OnMissed(long timestamp)
     {
         foreach (var claim in _claims.Values)
         {
             if (claim.State == LookupState.Computing)
-                Supersede(claim, stamp);
+                Supersede(claim, timestamp);
         }
     }
 
     /// <summary>Records a response that did not contain a value.</summary>
-    public void OnAnswer(ulong from, long id, bool isBusy, TimeSpan now)
+    public void OnResponse(ulong from, long id, bool isBusy, TimeSpan now)
     {
-        if (!_asking.TryGetValue(id, out var lookup) || lookup.Declined.Contains(from))
+        if (!_pending.TryGetValue(id, out var lookup) || lookup.Declined.Contains(from))
             return;
-        var responders = isBusy && lookup.Claim != 0 ? lookup.Busy : lookup.Declined;
+        var responders = isBusy && lookup.ClaimTimestamp != 0 ? lookup.Busy : lookup.Declined;
         if (!responders.Contains(from) && responders.Count < WriterSet.MaxWriters)
             responders.Add(from);
         TryCompleteAsMiss(lookup, now);
@@ -104,38 +104,38 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
     /// </summary>
     public void OnMembersChanged(TimeSpan now)
     {
-        foreach (var lookup in _asking.Values)
+        foreach (var lookup in _pending.Values)
         {
             if (!TryCompleteAsMiss(lookup, now))
-                QueueQuestion(lookup);
+                QueueRequest(lookup);
         }
     }
 
     /// <summary>Resends lookup requests, and times out unresponsive members and remote value factories.</summary>
     public void OnTick(long tick, TimeSpan now)
     {
-        foreach (var lookup in _asking.Values)
+        foreach (var lookup in _pending.Values)
         {
-            if (!IsSettled)
+            if (!AreKnownPeersConnected)
                 lookup.RoundStartedAt = tick;
             else if (tick - lookup.RoundStartedAt > settings.ResponseTicks)
                 EndRound(lookup, tick);
             if (lookup.Busy.Count > 0 && tick - lookup.StartedAt > settings.FactoryTicks)
                 CompleteAsMiss(lookup, now);
             else if (!TryCompleteAsMiss(lookup, now) && tick - lookup.StartedAt > 1)
-                QueueQuestion(lookup);
+                QueueRequest(lookup);
         }
     }
 
     /// <summary>Adds the queued lookup requests to the next message.</summary>
-    public void TakeDue(List<CacheQuestion> questions)
+    public void TakeDue(List<LookupRequest> requests)
     {
         for (var bytes = 0; bytes < settings.MessageBytes && _due.TryDequeue(out var lookup);)
         {
-            lookup.IsDue = false;
-            if (!_asking.ContainsKey(lookup.Id))
+            lookup.IsRequestQueued = false;
+            if (!_pending.ContainsKey(lookup.Id))
                 continue;
-            questions.Add(new CacheQuestion(lookup.Id, lookup.Key, lookup.Claim));
+            requests.Add(new LookupRequest(lookup.Id, lookup.Key, lookup.ClaimTimestamp));
             bytes += lookup.Key.Length + CacheRecord.Overhead;
         }
     }
@@ -152,17 +152,17 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         lookup.RoundStartedAt = tick;
     }
 
-    private void QueueQuestion(Lookup lookup)
+    private void QueueRequest(Lookup lookup)
     {
-        if (lookup.IsDue || _due.Count >= CacheSettings.MaxPending)
+        if (lookup.IsRequestQueued || _due.Count >= CacheSettings.MaxPending)
             return;
-        lookup.IsDue = true;
+        lookup.IsRequestQueued = true;
         _due.Enqueue(lookup);
     }
 
     private bool TryCompleteAsMiss(Lookup lookup, TimeSpan now)
     {
-        if (!IsSettled || writers.All.Any(w => w.IsMember && !lookup.Declined.Contains(w.Id)))
+        if (!AreKnownPeersConnected || writers.All.Any(w => w.IsMember && !lookup.Declined.Contains(w.Id)))
             return false;
         CompleteAsMiss(lookup, now);
         return true;
@@ -170,7 +170,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
 
     private void CompleteAsMiss(Lookup lookup, TimeSpan now)
     {
-        if (lookup.Claim == 0)
+        if (lookup.ClaimTimestamp == 0)
         {
             lookup.State = LookupState.Missing;
             Remove(lookup);
@@ -178,7 +178,7 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         else
         {
             (lookup.State, lookup.ComputingSince) = (LookupState.Computing, clock.Next(now));
-            _asking.Remove(lookup.Id);
+            _pending.Remove(lookup.Id);
         }
 
         Completed.Enqueue(lookup);
@@ -191,9 +191,9 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         Completed.Enqueue(lookup);
     }
 
-    private void Supersede(Lookup lookup, long stamp)
+    private void Supersede(Lookup lookup, long timestamp)
     {
-        if (stamp < lookup.ComputingSince)
+        if (timestamp < lookup.ComputingSince)
             return;
         lookup.State = LookupState.Superseded;
         Remove(lookup); // later callers must not receive the possibly stale value

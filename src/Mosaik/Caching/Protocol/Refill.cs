@@ -18,7 +18,7 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
     private int _announcedValues, _extraCopies;
     private bool _hasSourceShrunk;
     private long _page;
-    private long _askedAt;
+    private long _requestedAt;
 
     /// <summary>The request to send with the next message.</summary>
     public CacheRequest? Request { get; set; }
@@ -32,8 +32,8 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
     public void Advance(long tick)
     {
         if (_source is { IsTransferring: true })
-            _askedAt = tick;
-        if (_source is not null && (!_source.IsMember || tick - _askedAt > settings.SilenceTicks))
+            _requestedAt = tick;
+        if (_source is not null && (!_source.IsMember || tick - _requestedAt > settings.SilenceTicks))
             (_source, _isScheduled) = (null, true);
         if (_source is not null || !(_isScheduled || _hasSourceShrunk))
             return;
@@ -66,5 +66,5 @@ internal sealed class Refill(CacheSettings settings, WriterSet writers, CacheTab
         return true;
     }
 
-    private void RequestPage(long tick) => (_askedAt, Request) = (tick, _source is null ? null : new CacheRequest(_source.Id, IsForPage: true, _page));
+    private void RequestPage(long tick) => (_requestedAt, Request) = (tick, _source is null ? null : new CacheRequest(_source.Id, IsForPage: true, _page));
 }

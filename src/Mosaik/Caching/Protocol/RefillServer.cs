@@ -4,7 +4,7 @@ namespace Mosaik.Caching.Protocol;
 /// Serves pages of values to other nodes that are copying this cache (<see cref="Refill"/>). Each copy covers the keys that existed when
 /// its first page was sent.
 /// </summary>
-internal sealed class RefillServer(CacheSettings settings, CacheTable table, Transfers transfers)
+internal sealed class RefillServer(CacheSettings settings, CacheTable table, ChunkSender transfers)
 {
     /// <summary>The maximum number of concurrent copies. Further requests are ignored, and their senders retry.</summary>
     private const int MaxCopies = 16;
@@ -17,7 +17,7 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Tra
     /// The node that should receive the next page, or null if no page is ready. Large values are sent separately in chunks, and the next
     /// page is held back until those transfers are complete.
     /// </summary>
-    public Writer? Recipient => _copies.Find(static c => c.IsDue && c.To.Transfers == 0)?.To;
+    public Writer? Recipient => _copies.Find(static c => c.IsDue && c.To.QueuedTransfers == 0)?.To;
 
     public void OnRequest(Writer from, long page, long tick)
     {
@@ -29,24 +29,24 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Tra
         }
 
         if (_copies.Find(c => c.To == from) is { } copy && copy.Page == page)
-            (copy.IsDue, copy.AskedAt) = (true, tick);
+            (copy.IsDue, copy.RequestedAt) = (true, tick);
     }
 
     public void OnTick(long tick)
     {
         foreach (var copy in _copies)
         {
-            if (copy.To.Transfers > 0)
-                copy.AskedAt = tick;
+            if (copy.To.QueuedTransfers > 0)
+                copy.RequestedAt = tick;
         }
 
-        _copies.RemoveAll(c => tick - c.AskedAt > settings.SilenceTicks);
+        _copies.RemoveAll(c => tick - c.RequestedAt > settings.SilenceTicks);
     }
 
     /// <summary>Builds the page that a node has requested, or returns null if no page is ready for that node.</summary>
     public CachePage? TakeDue(Writer to, TimeSpan now)
     {
-        if (_copies.Count == 0 || to.Transfers > 0 || _copies.Find(c => c.IsDue && c.To == to) is not { } copy)
+        if (_copies.Count == 0 || to.QueuedTransfers > 0 || _copies.Find(c => c.IsDue && c.To == to) is not { } copy)
             return null;
         var (keys, records) = (copy.Keys ??= table.Keys(), new List<CacheRecord>());
         for (var bytes = 0; bytes < MessagesPerPage * settings.MessageBytes && keys.TryDequeue(out var key); bytes += CacheRecord.Overhead)
@@ -62,7 +62,7 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Tra
         // Move the copy to the back, so that recipients are served round-robin.
         copy.IsDue = false;
         _copies.Remove(copy);
-        var isLast = keys.Count == 0 && to.Transfers == 0;
+        var isLast = keys.Count == 0 && to.QueuedTransfers == 0;
         if (!isLast)
             _copies.Add(copy);
         return new CachePage(to.Id, copy.Page++, isLast, records);
@@ -76,7 +76,7 @@ internal sealed class RefillServer(CacheSettings settings, CacheTable table, Tra
 
         public long Page { get; set; }
 
-        public long AskedAt { get; set; }
+        public long RequestedAt { get; set; }
 
         public bool IsDue { get; set; }
     }

@@ -21,13 +21,13 @@ internal sealed class WriteLog(int maxWrites)
     private long _compacted, _released;
 
     /// <summary>The position up to which writes have been discarded and can no longer be resent.</summary>
-    public WriteMark Lost { get; private set; }
+    public WriteWatermark Lost { get; private set; }
 
     /// <summary>The position of the latest write.</summary>
-    public WriteMark Written { get; private set; }
+    public WriteWatermark Written { get; private set; }
 
     /// <summary>The position up to which writes have been sent. <see cref="Rewind"/> moves it back.</summary>
-    public WriteMark Sent { get; private set; }
+    public WriteWatermark Sent { get; private set; }
 
     /// <summary>The highest sequence number that was ever sent.</summary>
     public long HighestSent { get; private set; }
@@ -49,8 +49,8 @@ internal sealed class WriteLog(int maxWrites)
     {
         if (Written.Number - Lost.Number == _ring.Length)
             Resize(_ring.Length * 2);
-        Written = new WriteMark(version.Number, clock);
-        At(version.Number) = new Item(key, version.Stamp, clock, match, isAwaited);
+        Written = new WriteWatermark(version.Number, clock);
+        At(version.Number) = new Item(key, version.Timestamp, clock, match, isAwaited);
         UpdateTotals(At(version.Number), 1);
         Trim();
     }
@@ -68,17 +68,17 @@ internal sealed class WriteLog(int maxWrites)
     /// <summary>Returns the next write to send, and advances the send position. <see cref="HasUnsent"/> must be true.</summary>
     public (byte[] Key, long Stamp, long Number) Take()
     {
-        Sent = MarkOf(Sent.Number + 1);
+        Sent = WatermarkOf(Sent.Number + 1);
         HighestSent = Math.Max(HighestSent, Sent.Number);
         var item = At(Sent.Number);
-        return (item.Key, item.Stamp, Sent.Number);
+        return (item.Key, item.Timestamp, Sent.Number);
     }
 
     /// <summary>Moves the send position back, so that all retained writes after <paramref name="number"/> are resent.</summary>
     public void Rewind(long number)
     {
         if (number < Sent.Number)
-            Sent = number <= Lost.Number ? Lost : MarkOf(number);
+            Sent = number <= Lost.Number ? Lost : WatermarkOf(number);
     }
 
     /// <summary>
@@ -89,7 +89,7 @@ internal sealed class WriteLog(int maxWrites)
     {
         while (Written.Number - Lost.Number > maxWrites + _awaitedWrites)
         {
-            Lost = MarkOf(Lost.Number + 1);
+            Lost = WatermarkOf(Lost.Number + 1);
             UpdateTotals(At(Lost.Number), -1);
             At(Lost.Number) = default;
         }
@@ -126,7 +126,7 @@ internal sealed class WriteLog(int maxWrites)
             (_awaitedWrites, _awaitedKeyBytes) = (_awaitedWrites + sign, _awaitedKeyBytes + bytes);
     }
 
-    private WriteMark MarkOf(long number) => new(number, At(number).Clock);
+    private WriteWatermark WatermarkOf(long number) => new(number, At(number).Clock);
 
     private ref Item At(long number) => ref _ring[number & (_ring.Length - 1)];
 
@@ -139,5 +139,5 @@ internal sealed class WriteLog(int maxWrites)
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Item(byte[] Key, long Stamp, long Clock, KeyMatch Match, bool IsAwaited);
+    private readonly record struct Item(byte[] Key, long Timestamp, long Clock, KeyMatch Match, bool IsAwaited);
 }

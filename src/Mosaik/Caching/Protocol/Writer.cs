@@ -17,10 +17,10 @@ internal sealed class Writer(ulong id)
     /// The position up to which this node has applied or skipped the writer's writes. Skipping a write marks all older values as possibly
     /// stale.
     /// </summary>
-    public WriteMark Known { get; set; }
+    public WriteWatermark Known { get; set; }
 
     /// <summary>The position of the writer's latest write, as reported by any node.</summary>
-    public WriteMark Announced { get; set; }
+    public WriteWatermark Announced { get; set; }
 
     /// <summary>The highest sequence number among the writer's writes that this node has dropped without keeping a tombstone.</summary>
     public long Dropped { get; set; }
@@ -81,13 +81,13 @@ internal sealed class Writer(ulong id)
     public bool HasUnacknowledged { get; set; }
 
     /// <summary>Whether a message to the writer is queued.</summary>
-    public bool IsDue { get; set; }
+    public bool IsReplyQueued { get; set; }
 
     /// <summary>The writer's lookup requests that this node has not responded to yet.</summary>
-    public Queue<CacheQuestion> Questions { get; } = [];
+    public Queue<LookupRequest> LookupRequests { get; } = [];
 
     /// <summary>The number of large values queued for this writer, excluding broadcast values.</summary>
-    public int Transfers { get; set; }
+    public int QueuedTransfers { get; set; }
 
     /// <summary>Whether the writer has large values to send, which may delay the pages of a <see cref="Refill"/>.</summary>
     public bool IsTransferring { get; set; }

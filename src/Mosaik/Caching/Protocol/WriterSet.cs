@@ -25,16 +25,16 @@ internal sealed class WriterSet(ulong self)
     public IReadOnlyList<Writer> All => _all;
 
     /// <summary>The latest timestamp of any dropped write.</summary>
-    public long LatestDroppedStamp { get; private set; }
+    public long LatestDroppedTimestamp { get; private set; }
 
-    public static bool IsRecent(long stamp, long clock) => clock - stamp < ReportDuration;
+    public static bool IsRecent(long timestamp, long clock) => clock - timestamp < ReportDuration;
 
     public Writer? Find(ulong id) => _byId.GetValueOrDefault(id);
 
     public Writer Add(ulong id)
     {
         if (_all.Count == MaxWriters)
-            Remove(_all.MinBy(static w => (w.LastReceivedAt ?? -1, w.Announced.Stamp))!); // the list is not empty
+            Remove(_all.MinBy(static w => (w.LastReceivedAt ?? -1, w.Announced.Timestamp))!); // the list is not empty
         var writer = new Writer(id);
         _all.Add(writer);
         _byId.Add(id, writer);
@@ -69,7 +69,7 @@ internal sealed class WriterSet(ulong self)
         {
             // An unresponsive writer may still be running. Keep it even if it never wrote, so that this node can warn about writes that the
             // writer has not acknowledged.
-            if (_all[i] is { LastReceivedAt: null } writer && clock - Math.Max(writer.Announced.Stamp, writer.HasLeft ? 0 : writer.Clock) > 2 * ReportDuration)
+            if (_all[i] is { LastReceivedAt: null } writer && clock - Math.Max(writer.Announced.Timestamp, writer.HasLeft ? 0 : writer.Clock) > 2 * ReportDuration)
                 Remove(writer);
         }
     }
@@ -77,7 +77,7 @@ internal sealed class WriterSet(ulong self)
     /// <summary>Records that a write was dropped without a tombstone. Earlier writes by the same writer may have been dropped too.</summary>
     public void OnDropped(CacheVersion version)
     {
-        LatestDroppedStamp = Math.Max(LatestDroppedStamp, version.Stamp);
+        LatestDroppedTimestamp = Math.Max(LatestDroppedTimestamp, version.Timestamp);
         if (version.Writer == self)
             _ownDropped = Math.Max(_ownDropped, version.Number);
         else if (Find(version.Writer) is { } writer)
@@ -95,7 +95,7 @@ internal sealed class WriterSet(ulong self)
         foreach (var writer in _all)
         {
             var known = writer.Id == message.From ? message.After : message.StatusOf(writer.Id).Known;
-            if (known.Number < writer.Dropped && IsRecent(writer.Announced.Stamp, clock))
+            if (known.Number < writer.Dropped && IsRecent(writer.Announced.Timestamp, clock))
                 return false;
         }
 
@@ -107,7 +107,7 @@ internal sealed class WriterSet(ulong self)
     {
         foreach (var writer in _all)
         {
-            if (writer.LastReceivedAt is not null || (writer.Known.Number > 0 && IsRecent(writer.Known.Stamp, clock)))
+            if (writer.LastReceivedAt is not null || (writer.Known.Number > 0 && IsRecent(writer.Known.Timestamp, clock)))
                 statuses.Add(new WriterStatus(writer.Id, writer.Known, writer.LastReceivedAt is not null));
         }
     }

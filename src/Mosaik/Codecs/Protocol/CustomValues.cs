@@ -44,7 +44,7 @@ internal sealed class CustomValues<T>(DatumFormat format, IDatumCodec<T> codec, 
     }
 
     /// <inheritdoc/>
-    protected override Exception WhyUndecodable(ReadOnlySpan<byte> bytes) =>
+    protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) =>
         DecodeOrExplain(bytes, out _) ?? new InvalidDataException($"{codec.GetType().DisplayName()} rejected the bytes once and accepted them on a second attempt.");
 
     private Exception? DecodeOrExplain(ReadOnlySpan<byte> bytes, out T value)

@@ -38,14 +38,14 @@ internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
         var candidates = _unmatchedUpdated.ToLookup(j => keyOf(updated[j]), StringComparer.Ordinal);
         foreach (var equal in _unmatchedStored.ToLookup(i => keyOf(stored[i]), StringComparer.Ordinal))
         {
-            int[] from = [.. equal], to = [.. candidates[equal.Key]], stayed = from.Length == to.Length ? [] : [.. from.Intersect(to)];
+            int[] from = [.. equal], to = [.. candidates[equal.Key]], unmoved = from.Length == to.Length ? [] : [.. from.Intersect(to)];
 
             // These elements look identical to this application version, but their unknown properties may differ. If the update has added
             // or removed some of them, they can be matched only by array index. Fail if the indexes are ambiguous too.
-            if (to.Length > 0 && from.Length != to.Length && stayed.Length < from.Length && (stored.Length != updated.Length || stayed.Length < to.Length)
+            if (to.Length > 0 && from.Length != to.Length && unmoved.Length < from.Length && (stored.Length != updated.Length || unmoved.Length < to.Length)
                 && Array.Exists(from, i => stored[i].HasUnknown) && (to.Length > from.Length || from.DistinctBy(i => stored[i].Json.GetRawText(), StringComparer.Ordinal).Skip(1).Any()))
                 return false;
-            foreach (var (i, j) in stayed.Union(from).Zip(stayed.Union(to)))
+            foreach (var (i, j) in unmoved.Union(from).Zip(unmoved.Union(to)))
                 Pair(i, j);
         }
 
@@ -61,11 +61,11 @@ internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
 
     private int CountEqualMembers(int i, int j) => stored[i].Members.Count(member => member.Value.Fingerprint == updated[j].Members.GetValueOrDefault(member.Key)?.Fingerprint);
 
-    private bool HasSameHead(int i, int j) => stored[i].IsSameCase(updated[j]) && stored[i].Head == updated[j].Head;
+    private bool HasSameFirstProperty(int i, int j) => stored[i].HasSameType(updated[j]) && stored[i].FirstPropertyFingerprint == updated[j].FirstPropertyFingerprint;
 
-    private bool IsEditedInPlace(int i) => _unmatchedUpdated.Contains(i) && HasSameHead(i, i)
-        && !_unmatchedStored.Any(other => other != i && HasSameHead(other, i) && CountEqualMembers(other, i) >= CountEqualMembers(i, i))
-        && !_unmatchedUpdated.Any(other => other != i && HasSameHead(i, other) && CountEqualMembers(i, other) >= CountEqualMembers(i, i));
+    private bool IsEditedInPlace(int i) => _unmatchedUpdated.Contains(i) && HasSameFirstProperty(i, i)
+        && !_unmatchedStored.Any(other => other != i && HasSameFirstProperty(other, i) && CountEqualMembers(other, i) >= CountEqualMembers(i, i))
+        && !_unmatchedUpdated.Any(other => other != i && HasSameFirstProperty(i, other) && CountEqualMembers(i, other) >= CountEqualMembers(i, i));
 
-    private bool MayBeEdit(int i, int j) => stored[i].IsSameCase(updated[j]) && (i == j || HasSameHead(i, j) || 2 * CountEqualMembers(i, j) >= stored[i].Members.Count);
+    private bool MayBeEdit(int i, int j) => stored[i].HasSameType(updated[j]) && (i == j || HasSameFirstProperty(i, j) || 2 * CountEqualMembers(i, j) >= stored[i].Members.Count);
 }

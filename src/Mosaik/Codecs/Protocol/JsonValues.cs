@@ -32,20 +32,20 @@ internal sealed class JsonValues<T>(DatumFormat format, JsonDatumCodec<T> codec,
         var known = Write(old);
         if (stored.SequenceEqual(known) || View(stored, known) is not { HasUnknown: true } original)
             return replacement;
-        var merged = new UnknownJsonProperties(entersConverters: true).Keep(original, View(replacement, replacement), codec.Options);
+        var merged = new UnknownJsonProperties(includesCustomConverters: true).Preserve(original, View(replacement, replacement), codec.Options);
 
         // A custom converter may still accept a renamed property under its old name. Preserving that seemingly unknown property would
         // override the update. In that case, merge again and skip the JSON that custom converters handle.
         if (!IsEquivalent(merged, Write(Decode(replacement))))
-            merged = new UnknownJsonProperties(entersConverters: false).Keep(original, View(replacement, replacement), codec.Options);
-        return CanDecode(merged) ? merged : throw new InvalidDataException("The update cannot keep the properties of another release. Replace the value with SetAsync to discard them.", WhyUndecodable(merged));
+            merged = new UnknownJsonProperties(includesCustomConverters: false).Preserve(original, View(replacement, replacement), codec.Options);
+        return CanDecode(merged) ? merged : throw new InvalidDataException("The update cannot keep the properties of another release. Replace the value with SetAsync to discard them.", GetDecodeError(merged));
     }
 
     /// <inheritdoc/>
     public override Layout? LayoutWith((string, LayoutUse, PostcardConverter)[] keys) => JsonLayout.Extend(base.LayoutWith(keys), codec.Reader, GroupLayouts.MaxBytes);
 
     /// <inheritdoc/>
-    protected override void RequireSame(T value, T copy, byte[] bytes) => RoundTrip.Require(value, copy, codec.Contract);
+    protected override void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTrip.Require(value, copy, codec.Contract);
 
     /// <inheritdoc/>
     protected override byte[] Write(T value) => codec.Encode(value);
@@ -58,7 +58,7 @@ internal sealed class JsonValues<T>(DatumFormat format, JsonDatumCodec<T> codec,
     }
 
     /// <inheritdoc/>
-    protected override Exception WhyUndecodable(ReadOnlySpan<byte> bytes) =>
+    protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) =>
         codec.Decode(bytes, out _) ?? new InvalidDataException("The JSON value is null.");
 
     private JsonView View(ReadOnlySpan<byte> json, ReadOnlySpan<byte> known)

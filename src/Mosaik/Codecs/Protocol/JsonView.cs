@@ -54,31 +54,31 @@ internal sealed class JsonView
         is { Json.ValueKind: not (JsonValueKind.Undefined or JsonValueKind.Null) } id ? id.Fingerprint : null;
 
     /// <summary>The fingerprint of the first declared property, which usually identifies an object that has no id.</summary>
-    public string Head => field ??= Members.FirstOrDefault(member => Type is null || Type.Find(member.Key) is not null).Value?.Fingerprint ?? "";
+    public string FirstPropertyFingerprint => field ??= Members.FirstOrDefault(member => Type is null || Type.Find(member.Key) is not null).Value?.Fingerprint ?? "";
 
     private bool IsConverted { get; init; }
 
     /// <summary>Whether both values have the same runtime type, so that unknown properties may be copied between them.</summary>
-    public bool IsSameCase(JsonView other) => Json.ValueKind == other.Json.ValueKind && Type == other.Type
+    public bool HasSameType(JsonView other) => Json.ValueKind == other.Json.ValueKind && Type == other.Type
         && (Type is not null || Members.GetValueOrDefault("$type")?.Fingerprint == other.Members.GetValueOrDefault("$type")?.Fingerprint);
 
     /// <summary>Whether this stored value equals the expected value, ignoring unknown properties.</summary>
     /// <param name="expected">The expected value, as serialized by this application version.</param>
-    /// <param name="again">
+    /// <param name="decodedAgain">
     /// The stored value, deserialized a second time. A property that differs between the two results has a nondeterministic default, such
     /// as the current time, and is ignored.
     /// </param>
-    public bool Matches(JsonView expected, JsonView again)
+    public bool Matches(JsonView expected, JsonView decodedAgain)
     {
         if (_known.ValueKind != expected.Json.ValueKind)
             return false;
         return _known.ValueKind switch
         {
             JsonValueKind.Object => Members.Count == expected.Members.Count && Members.All(member => expected.Members.TryGetValue(member.Key, out var other)
-                && (member.Value.Matches(other, again.Members.GetValueOrDefault(member.Key) ?? member.Value) || HasEqualScalar(member.Key, expected))),
+                && (member.Value.Matches(other, decodedAgain.Members.GetValueOrDefault(member.Key) ?? member.Value) || HasEqualScalar(member.Key, expected))),
             JsonValueKind.Array => JsonElement.DeepEquals(_known, expected.Json) || (Elements.Length == expected.Elements.Length
-                && Elements.Index().All(at => at.Item.Matches(expected.Elements[at.Index], again.Elements.ElementAtOrDefault(at.Index) ?? at.Item))),
-            _ => JsonElement.DeepEquals(_known, expected.Json) || (Json.ValueKind == JsonValueKind.Undefined && Fingerprint != again.Fingerprint && !IsConverted),
+                && Elements.Index().All(at => at.Item.Matches(expected.Elements[at.Index], decodedAgain.Elements.ElementAtOrDefault(at.Index) ?? at.Item))),
+            _ => JsonElement.DeepEquals(_known, expected.Json) || (Json.ValueKind == JsonValueKind.Undefined && Fingerprint != decodedAgain.Fingerprint && !IsConverted),
         };
     }
 

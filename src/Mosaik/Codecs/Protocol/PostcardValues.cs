@@ -37,7 +37,7 @@ internal sealed class PostcardValues<T>(StoreId store) : ValueCodec<T>(DatumForm
     public override byte[] KeepUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement) =>
         !HasOneEncoding
         && _converter.TryDecode(stored, out var old, PostcardForm.Delimited) is { IsSuccess: true, Offset: var known } && known < stored.Length
-        && TryDecode(replacement, out var value) && AreSameCase(value, old!) // decoded above
+        && TryDecode(replacement, out var value) && HaveSameType(value, old!) // decoded above
             ? [.. replacement, .. stored[known..]]
             : replacement;
 
@@ -48,7 +48,7 @@ internal sealed class PostcardValues<T>(StoreId store) : ValueCodec<T>(DatumForm
     protected override bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded) => encoded.SequenceEqual(Write(value));
 
     /// <inheritdoc/>
-    protected override Exception WhyUndecodable(ReadOnlySpan<byte> bytes)
+    protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes)
     {
         try
         {

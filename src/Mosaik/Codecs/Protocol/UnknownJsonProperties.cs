@@ -9,30 +9,30 @@ namespace Mosaik.Codecs.Protocol;
 /// Preserves unknown properties when a JSON value is updated, by copying them from the stored value into its replacement. Unknown
 /// properties come from other versions of the application.
 /// </summary>
-/// <param name="entersConverters">Whether to also copy properties inside the JSON that custom converters have written.</param>
-internal sealed class UnknownJsonProperties(bool entersConverters)
+/// <param name="includesCustomConverters">Whether to also copy properties inside the JSON that custom converters have written.</param>
+internal sealed class UnknownJsonProperties(bool includesCustomConverters)
 {
     private readonly Dictionary<JsonView, JsonView> _origins = [];
 
     /// <summary>Returns the replacement's JSON with the stored value's unknown properties added.</summary>
     /// <exception cref="InvalidDataException">The unknown properties cannot be preserved.</exception>
-    public byte[] Keep(JsonView stored, JsonView replacement, JsonSerializerOptions options)
+    public byte[] Preserve(JsonView stored, JsonView replacement, JsonSerializerOptions options)
     {
         if (DescendantsAndSelf(stored).Any(static part => part.Type?.HasProperties() == true && part.Type.Find("$id") is null
             && part.Json.ValueKind == JsonValueKind.Object && part.Json.TryGetProperty("$id", out _)))
-            throw CannotKeepError(stored, "the ids of ReferenceHandler.Preserve change with every write");
+            throw CannotPreserveError(stored, "the ids of ReferenceHandler.Preserve change with every write");
         Match(stored, replacement);
 
         // Detect moved objects: match each new object in the replacement against the objects that were removed elsewhere.
         var used = _origins.Values.ToHashSet();
         var removed = Removed(stored, used).Where(static part => part.HasUnknown)
-            .ToLookup(static part => (part.Type, part.Id ?? part.Head));
+            .ToLookup(static part => (part.Type, part.Id ?? part.FirstPropertyFingerprint));
         foreach (var part in DescendantsAndSelf(replacement).Where(part => removed.Count > 0 && !_origins.ContainsKey(part)))
         {
-            var similar = removed[(part.Type, part.Id ?? part.Head)];
+            var similar = removed[(part.Type, part.Id ?? part.FirstPropertyFingerprint)];
             var same = similar.Where(other => part.Id is not null || other.Fingerprint == part.Fingerprint).DistinctBy(static other => other.Json.GetRawText(), StringComparer.Ordinal);
             if (similar.FirstOrDefault() is { } first)
-                Match(same.ToArray() is [var origin] ? origin : throw CannotKeepError(first, "it may have moved an object that has no unique Id property"), part);
+                Match(same.ToArray() is [var origin] ? origin : throw CannotPreserveError(first, "it may have moved an object that has no unique Id property"), part);
         }
 
         var output = new ArrayBufferWriter<byte>();
@@ -50,7 +50,7 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
     private static IEnumerable<JsonView> Removed(JsonView value, HashSet<JsonView> used) =>
         value.Type?.Kind == JsonTypeInfoKind.Object && !used.Contains(value) ? [value] : value.Children.SelectMany(child => Removed(child, used));
 
-    private static InvalidDataException CannotKeepError(JsonView stored, string reason)
+    private static InvalidDataException CannotPreserveError(JsonView stored, string reason)
     {
         var owner = DescendantsAndSelf(stored).First(static part => part.Unknown.Length > 0);
         return new InvalidDataException(
@@ -60,7 +60,7 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
 
     private void Match(JsonView? stored, JsonView replacement)
     {
-        if (stored is null || !stored.IsSameCase(replacement) || (stored.Type is null && !entersConverters))
+        if (stored is null || !stored.HasSameType(replacement) || (stored.Type is null && !includesCustomConverters))
             return;
         _origins[replacement] = stored;
         foreach (var (name, member) in replacement.Members)
@@ -68,7 +68,7 @@ internal sealed class UnknownJsonProperties(bool entersConverters)
         if (stored.Elements.Length == 0)
             return;
         var origins = new ElementOrigins(stored.Elements, replacement.Elements).Find()
-            ?? throw CannotKeepError(stored, "the changed array elements have no unique Id property that identifies them");
+            ?? throw CannotPreserveError(stored, "the changed array elements have no unique Id property that identifies them");
         foreach (var (origin, element) in origins.Zip(replacement.Elements))
             Match(origin, element);
     }

@@ -67,11 +67,11 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
         var bytes = Write(value);
         if (TryDecode(bytes, out var copy))
         {
-            RequireSame(value, copy, bytes);
+            VerifyRoundTrip(value, copy, bytes);
             return bytes;
         }
 
-        var cause = WhyUndecodable(bytes);
+        var cause = GetDecodeError(bytes);
         throw new InvalidDataException($"The value cannot be read back from its {Format.Name} encoding: {cause.Message}", cause);
     }
 
@@ -93,7 +93,7 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <param name="bytes">The stored value.</param>
     /// <param name="key">The value's key or index, or null if the collection holds a single value.</param>
     public CollectionDecodingException Undecodable(ReadOnlySpan<byte> bytes, object? key) =>
-        new(store, key, typeof(T), Format, WhyUndecodable(bytes));
+        new(store, key, typeof(T), Format, GetDecodeError(bytes));
 
     /// <summary>
     /// Whether stored bytes represent the same value as <paramref name="encoded"/>, ignoring fields that this application version does not
@@ -110,10 +110,10 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     public virtual byte[] KeepUnknownMembers(ReadOnlySpan<byte> stored, byte[] replacement) => replacement;
 
     /// <summary>Whether two values have the same runtime type. Unknown fields must not be copied between different derived types.</summary>
-    protected static bool AreSameCase(T one, T other) => one is not null && one.GetType() == other?.GetType();
+    protected static bool HaveSameType(T one, T other) => one is not null && one.GetType() == other?.GetType();
 
     /// <summary>Throws if a value has not survived the round trip, that is, if its decoded copy differs from the original.</summary>
-    protected virtual void RequireSame(T value, T copy, byte[] bytes) => RoundTrip.Require(value, copy, bytes, Write);
+    protected virtual void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTrip.Require(value, copy, bytes, Write);
 
     /// <summary>Encodes a value without checking the result.</summary>
     protected abstract byte[] Write(T value);
@@ -124,5 +124,5 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     protected abstract bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded);
 
     /// <summary>Returns an exception that explains why <see cref="TryDecode"/> rejects the bytes.</summary>
-    protected abstract Exception WhyUndecodable(ReadOnlySpan<byte> bytes);
+    protected abstract Exception GetDecodeError(ReadOnlySpan<byte> bytes);
 }

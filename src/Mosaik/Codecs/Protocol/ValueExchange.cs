@@ -30,7 +30,7 @@ internal sealed class ValueExchange<T>
     /// <summary>Sets <see cref="Expected"/> to the stored bytes, if they are a different encoding of the expected value.</summary>
     /// <param name="stored">The bytes stored on this node, or null if there is no value.</param>
     /// <returns>True if <see cref="Expected"/> has changed, so that another attempt may succeed.</returns>
-    public bool TryTarget(byte[]? stored)
+    public bool TryExpectStoredBytes(byte[]? stored)
     {
         if (stored is null || _expected is null || stored.AsSpan().SequenceEqual(Expected) || !_values.IsEquivalent(stored, _expected))
             return false;

@@ -42,7 +42,7 @@ internal sealed class KeyUpdates<TKey>(GroupsContext context, Func<TKey, byte[]?
             if (!_waiting.TryGetValue(bytes, out var updates))
             {
                 _waiting.Add(bytes, updates = []);
-                _ = context.Scheduler.StartForApplication(() => RunAsync(key, bytes)); // never fails
+                _ = context.Scheduler.StartApplicationCode(() => RunAsync(key, bytes)); // never fails
             }
 
             updates.Add(update);

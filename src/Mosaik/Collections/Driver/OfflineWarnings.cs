@@ -27,7 +27,7 @@ internal sealed class OfflineWarnings : IDisposable
     private readonly GroupsContext _context;
     private readonly ITimer _timer;
     private int _hasWarnedOfRead;
-    private bool _isExtended;
+    private bool _isDelayExtended;
 
     public OfflineWarnings(CollectionInstance instance, ILogger logger, GroupsContext context)
     {
@@ -50,9 +50,9 @@ internal sealed class OfflineWarnings : IDisposable
         var group = _instance.Group;
         if (group.HasBeenOnline || !group.When.Authorized().IsMet || group.When.Status.Current.Suspension is not null)
             return; // the group came online, has stopped, or logs its own warning
-        if (!_isExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var count)
+        if (!_isDelayExtended && _context.Definitions.Count is > DefinitionRegistry.MaxUnbatchedGroups and var count)
         {
-            _isExtended = true;
+            _isDelayExtended = true;
             if (_context.LogLimiter.TryPass(nameof(CollectionsLog.ManyStarting), out _))
                 CollectionsLog.ManyStarting(_logger, _instance.StoreId, count, _context.Data?.Workers.Backlog ?? 0);
             _timer.Change(count * DelayPerGroup, Timeout.InfiniteTimeSpan);

@@ -25,11 +25,11 @@ internal static class StoredItems
 
         static T ReadCold(StoredItem item, int part, DecodedValues? cache)
         {
-            if (cache?.Promote(item, isKey: true) is T known)
-                return known;
+            if (cache?.Promote(item, isKey: true) is T cached)
+                return cached;
             var before = GC.GetAllocatedBytesForCurrentThread();
             var key = ValueForm<T>.Instance.Decode(item.Part(part));
-            Offer(cache, item, isKey: true, key, before);
+            AddToCache(cache, item, isKey: true, key, before);
             return key;
         }
     }
@@ -89,16 +89,16 @@ internal static class StoredItems
 
     private static bool TryReadCold<T>(StoredItem item, int part, ValueCodec<T> values, [MaybeNullWhen(false)] out T value)
     {
-        if (values.Cache?.Promote(item, isKey: false) is T known)
+        if (values.Cache?.Promote(item, isKey: false) is T cached)
         {
-            value = known;
+            value = cached;
             return true;
         }
 
         var before = GC.GetAllocatedBytesForCurrentThread();
         if (!values.TryDecode(item.Part(part), out value))
             return false;
-        Offer(values.Cache, item, isKey: false, value, before);
+        AddToCache(values.Cache, item, isKey: false, value, before);
         return true;
     }
 
@@ -106,7 +106,7 @@ internal static class StoredItems
     /// Caches a decoded object, and estimates its size as the bytes allocated during decoding. The estimate is capped, because the first
     /// decoding also includes the serializer's one-time setup.
     /// </summary>
-    private static void Offer(DecodedValues? cache, StoredItem item, bool isKey, object? value, long allocatedBefore)
+    private static void AddToCache(DecodedValues? cache, StoredItem item, bool isKey, object? value, long allocatedBefore)
     {
         if (value is not null)
             cache?.Add(item, isKey, value, Math.Min(GC.GetAllocatedBytesForCurrentThread() - allocatedBefore, (64L * 1024) + (1024L * item.Bytes.Length)));

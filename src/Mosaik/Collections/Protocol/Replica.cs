@@ -9,9 +9,9 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>
 /// Applies committed commands to one member's copy of a collection, and publishes an immutable state after each batch. It also takes and
 /// installs the snapshots with which lagging members catch up. The wall clock is used only to timestamp snapshot requests and to ignore
-/// those older than <paramref name="replayGuard"/>.
+/// those older than <paramref name="maxRequestAge"/>.
 /// </summary>
-internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOffset> clock, TimeSpan replayGuard)
+internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOffset> clock, TimeSpan maxRequestAge)
 {
     private List<TakenSnapshot> _taken = [];
 
@@ -36,10 +36,10 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
 
             // Take the snapshot at the request's log index. Batch boundaries differ between members, and all members must offer the same
             // state.
-            if (snapshotRequest is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= replayGuard)
+            if (snapshotRequest is { } request && request.Requester != self && (clock() - request.RequestedAt).Duration() <= maxRequestAge)
             {
-                var anchor = new LogCursor(first.Term, new LogIndex(index));
-                _taken.Add(new TakenSnapshot(request.Requester, anchor, core.FreezeItems(), History?.CausalHistory.At(anchor)));
+                var lastIncluded = new LogCursor(first.Term, new LogIndex(index));
+                _taken.Add(new TakenSnapshot(request.Requester, lastIncluded, core.FreezeItems(), History?.CausalHistory.At(lastIncluded)));
             }
 
             results[i] = core.LastCommandSucceeded;
@@ -64,11 +64,11 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
     public byte[] EncodeSnapshotRequest(PeerId requester) => core.Encode(new SnapshotRequest(requester, clock()));
 
     /// <summary>Replaces the state with a snapshot.</summary>
-    public void Install(Tree<StoredItem> items, LogCursor anchor, Installation installation)
+    public void Install(Tree<StoredItem> items, LogCursor lastIncluded, Installation installation)
     {
         core.Load(items);
-        var state = core.Freeze(anchor.Index.Value);
-        state = History?.OnInstalled(state, anchor, installation) ?? state;
+        var state = core.Freeze(lastIncluded.Index.Value);
+        state = History?.OnInstalled(state, lastIncluded, installation) ?? state;
         Publish?.Invoke(state);
     }
 

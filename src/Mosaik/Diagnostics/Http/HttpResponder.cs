@@ -52,7 +52,7 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
 
         LocalEndPoint = (IPEndPoint)_listener.LocalEndpoint;
-        _loop = TaskScheduler.Default.StartForApplication(AcceptAsync);
+        _loop = TaskScheduler.Default.StartApplicationCode(AcceptAsync);
     }
 
     /// <summary>The local address, including the port that the operating system has assigned.</summary>
@@ -92,7 +92,7 @@ internal sealed class HttpResponder : IAsyncDisposable
                     continue;
                 await WaitForSlotAsync().ConfigureAwait(false);
                 var connection = new ClientConnection(client, CancellationTokenSource.CreateLinkedTokenSource(_stop.Token));
-                connection.ServeTask = TaskScheduler.Default.StartForApplication(() => ServeAsync(connection));
+                connection.ServeTask = TaskScheduler.Default.StartApplicationCode(() => ServeAsync(connection));
                 _connections.Add(connection);
             }
         }

@@ -188,7 +188,7 @@ internal sealed class Announcer(DiscoveryDriver driver, IGossip gossip) : IAsync
 
     private void HandleEntry(in ParsedPeerEntry entry, PeerId sender, CatalogState state)
     {
-        var refused = Announcement.Precheck(entry, state, driver.Local.IsOwn, driver.WallMs);
+        var refused = Announcement.Precheck(entry, state, driver.Local.IsOwnVersion, driver.WallMs);
         // An entry that arrives directly from its author was signed recently, so an out-of-range timestamp indicates clock skew.
         if (sender == entry.Id && refused is UpsertResult.FromFuture or UpsertResult.Outdated)
             driver.Clocks.CheckInBackground(sender);

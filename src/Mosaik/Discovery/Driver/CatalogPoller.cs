@@ -16,21 +16,21 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
     /// </summary>
     private const int MaxRunning = 32;
 
-    private static readonly TimeSpan ShortestPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MinPollInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>The poll interval grows by this much per catalog entry, which limits the traffic to 200 entries per second.</summary>
-    private static readonly TimeSpan PausePerEntry = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan PollIntervalPerEntry = TimeSpan.FromMilliseconds(5);
 
     /// <summary>
     /// The maximum poll interval. It allows several polls within <see cref="DiscoveryOptions.PurgeAfter"/>, so that entries are refreshed
     /// before they expire.
     /// </summary>
-    private readonly TimeSpan _longestPause = driver.Options.PurgeAfter / 10;
+    private readonly TimeSpan _maxPollInterval = driver.Options.PurgeAfter / 10;
 
     private readonly Lock _lock = new();
     private readonly RemoteCatalogs _catalogs = new();
     private readonly HashSet<PeerId> _syncing = [], _pinging = [];
-    private PeerId _last;
+    private PeerId _lastPolledPeer;
 
     /// <summary>The most recently downloaded catalog of each peer.</summary>
     public IReadOnlyList<RemoteCatalog> Catalogs
@@ -50,7 +50,7 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
         {
             while (true)
             {
-                var pause = TimeSpan.FromTicks(Math.Min(Math.Max(ShortestPause.Ticks, driver.State.Signed.Count * PausePerEntry.Ticks), _longestPause.Ticks));
+                var pause = TimeSpan.FromTicks(Math.Min(Math.Max(MinPollInterval.Ticks, driver.State.Signed.Count * PollIntervalPerEntry.Ticks), _maxPollInterval.Ticks));
                 await clock.WaitAsync(pause, driver.Node.Termination).ConfigureAwait(false);
                 if (TakeNext() is { } peer)
                     driver.Start(() => PollAsync(peer));
@@ -89,9 +89,9 @@ internal sealed class CatalogPoller(DiscoveryDriver driver)
             var idle = known.Keys.Where(peer => !_syncing.Contains(peer)).Order().ToList();
             if (idle.Count == 0 || _syncing.Count == MaxRunning)
                 return null;
-            _last = idle[Math.Max(0, idle.FindIndex(peer => peer > _last))];
-            _syncing.Add(_last);
-            return _last;
+            _lastPolledPeer = idle[Math.Max(0, idle.FindIndex(peer => peer > _lastPolledPeer))];
+            _syncing.Add(_lastPolledPeer);
+            return _lastPolledPeer;
         }
     }
 

@@ -157,7 +157,7 @@ internal static class CatalogSync
 
     private static SnapshotScan Scan(DiscoveryDriver driver, Link link, ReadOnlyMemory<byte> payload) =>
         SnapshotScan.TryScan(
-            payload, driver.State, driver.Local.IsOwn, link.RemoteId, driver.WallMs, out var scan, out var error)
+            payload, driver.State, driver.Local.IsOwnVersion, link.RemoteId, driver.WallMs, out var scan, out var error)
             ? scan
             : throw link.Receiver.AbortUndecodable(error);
 

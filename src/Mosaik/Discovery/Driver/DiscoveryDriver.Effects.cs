@@ -34,8 +34,8 @@ internal sealed partial class DiscoveryDriver
             Probe(peer);
         foreach (var peer in effects.Pings)
             _tasks.Start(() => TryPingAsync(peer));
-        if (effects.Withdrawn.Count > 0)
-            _announcer?.Withdraw(effects.Withdrawn);
+        if (effects.WithdrawnJoins.Count > 0)
+            _announcer?.Withdraw(effects.WithdrawnJoins);
         if (effects.Joins.Count > 0)
             _announcer?.Join(effects.Joins);
         if (effects.Announce)
@@ -45,14 +45,14 @@ internal sealed partial class DiscoveryDriver
         if (effects.ClockJump is { } jump)
         {
             DiscoveryLog.ClockJumped(Logger, TimeText.Of(jump.Duration()), jump > TimeSpan.Zero ? "forward" : "back");
-            SignInBackground(() => Local.BeginRun(WallMs));
+            SignInBackground(() => Local.RestartVersion(WallMs));
         }
         if (effects.ProbeDuplicateAt is { } at)
             ProbeForDuplicate(at);
         if (effects.DuplicateNode is { } probeResult)
             OnDuplicateProbeResult(probeResult);
-        if (effects.Restamp)
-            SignInBackground(() => Local.Restamp(WallMs));
+        if (effects.RenewVersion)
+            SignInBackground(() => Local.RenewVersion(WallMs));
         effects.Clear();
     }
 
@@ -72,7 +72,7 @@ internal sealed partial class DiscoveryDriver
     {
         var state = _core.State;
         if (!state.Signed.IsEmpty || !state.Unsigned.IsEmpty)
-            Contacts.OnPeerListed();
+            InitialSync.OnPeerListed();
         KeepFormerAddresses(changes);
         Hub.Post(changes, state, published => Volatile.Write(ref _state, published));
         _metrics.SetCatalogSize(state.PeersCountAt(now.WallMs));

@@ -39,7 +39,7 @@ internal sealed partial class DiscoveryDriver
 
         // When the duplicate leaves, its leave notification makes peers reject this node's earlier peer entries. Sign a newer version.
         if (result.Decision is { IsResolved: true, Supersede: null })
-            SignInBackground(() => Local.Restamp(WallMs));
+            SignInBackground(() => Local.RenewVersion(WallMs));
         if (result.Decision.Supersede is not { } found)
             return;
         if (result.DuplicateNode is null)

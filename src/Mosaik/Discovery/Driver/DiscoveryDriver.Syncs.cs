@@ -47,7 +47,7 @@ internal sealed partial class DiscoveryDriver
     /// </summary>
     public async ValueTask DialAsync(IReadOnlyList<EndpointAddress> peers, CancellationToken cancellationToken)
     {
-        Contacts.Expect(peers.Select(static p => p.Id).Where(id => id != Node.Id));
+        InitialSync.Expect(peers.Select(static p => p.Id).Where(id => id != Node.Id));
         Node.UpdateAddresses((book, now) =>
         {
             foreach (var peer in peers)
@@ -93,7 +93,7 @@ internal sealed partial class DiscoveryDriver
         var at = Node.PathTo(peer)?.ToString();
         Node.Faults.Clear(fault => fault is { Peer: not null, Kind: not ContactFaultKind.NameNotResolved } && (fault.Peer == peer || fault.Target == at));
         Seeds.OnCatalogReceived(peer);
-        Contacts.OnCatalogReceived(peer);
+        InitialSync.OnCatalogReceived(peer);
     }
 
     /// <summary>

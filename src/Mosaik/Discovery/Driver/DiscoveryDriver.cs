@@ -29,7 +29,7 @@ namespace Mosaik.Discovery.Driver;
 internal sealed partial class DiscoveryDriver : ISubsystem
 {
     private const int MailboxCapacity = 4096;
-    private const int InputsPerTurn = 64;
+    private const int MaxInputsPerIteration = 64;
 
     private static readonly TimeSpan ChangeWindow = TimeSpan.FromMilliseconds(5);
     private static readonly Tag EmptyTag = "";
@@ -72,8 +72,8 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         _gossip = gossip;
         _announcer = gossip is null ? null : new Announcer(this, gossip);
         _untried.UnionWith(options.BootstrapPeers.Select(static p => p.Id));
-        Contacts = new InitialSyncTracker(TimeProvider);
-        Contacts.Expect(_untried.Where(id => id != node.Id));
+        InitialSync = new InitialSyncTracker(TimeProvider);
+        InitialSync.Expect(_untried.Where(id => id != node.Id));
         _state = _core.State;
         _metrics.SetCatalogSize(_state.PeersCountAt(WallMs));
         Random = random;
@@ -111,7 +111,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
     public EntryVerification Verification { get; }
 
     /// <summary>Tracks whether the initial catalog syncs with the expected peers have completed.</summary>
-    public InitialSyncTracker Contacts { get; }
+    public InitialSyncTracker InitialSync { get; }
 
     /// <summary>Tracks the reachability of the configured peers' addresses.</summary>
     public SeedTracker Seeds { get; }
@@ -303,7 +303,7 @@ internal sealed partial class DiscoveryDriver : ISubsystem
             while (await _mailbox.WaitToReadAsync().ConfigureAwait(false))
             {
                 // The batch is bounded, so that a busy mailbox cannot starve the timers.
-                for (var i = 0; i < InputsPerTurn && _mailbox.TryRead(out current); i++)
+                for (var i = 0; i < MaxInputsPerIteration && _mailbox.TryRead(out current); i++)
                 {
                     var now = Now;
                     _core.DetectClockJump(now);

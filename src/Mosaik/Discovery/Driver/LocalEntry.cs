@@ -27,7 +27,7 @@ internal sealed class LocalEntry
     /// </summary>
     public const int MaxBytes = ParsedPeerEntry.MaxLength - 1024;
 
-    private const int MaxStarts = 64;
+    private const int MaxStartTimes = 64;
 
     private readonly SecretKey _secretKey;
     private Snapshot _state;
@@ -44,7 +44,7 @@ internal sealed class LocalEntry
         if (entry.Bytes.Length > MaxBytes)
             throw new EntryLimitException(entry);
         FirstStart = first.Start;
-        _state = new Snapshot(entry, entry.Sign(secretKey), first, [first.Start], Pending: false, Forced: false, Assigned: false);
+        _state = new Snapshot(entry, entry.Sign(secretKey), first, [first.Start], NeedsSigning: false, SignEvenIfUnchanged: false, HasFinalVersion: false);
     }
 
     /// <summary>Called after every content change, on the thread that made the change. Must not block or throw.</summary>
@@ -76,10 +76,10 @@ internal sealed class LocalEntry
             if (changed.Bytes.Length > MaxBytes && ListedBytes(changed) > ListedBytes(state.Entry))
                 throw new EntryLimitException(changed);
             // If the change restores the last signed content, there is nothing to publish.
-            var undone = !state.Forced && changed.ContentEquals(state.LastSigned.Entry);
+            var undone = !state.SignEvenIfUnchanged && changed.ContentEquals(state.LastSigned.Entry);
             var next = undone
-                ? state with { Entry = state.LastSigned.Entry, Pending = false, Assigned = false }
-                : state with { Entry = changed, Pending = true, Assigned = false };
+                ? state with { Entry = state.LastSigned.Entry, NeedsSigning = false, HasFinalVersion = false }
+                : state with { Entry = changed, NeedsSigning = true, HasFinalVersion = false };
             if (!TryReplace(state, next))
                 continue;
             Changed?.Invoke();
@@ -93,29 +93,29 @@ internal sealed class LocalEntry
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            if (!state.Pending)
+            if (!state.NeedsSigning)
                 return state.LastSigned;
             // Assign a new version if the entry has none yet, or if a ping response or leave notification has since used a greater version.
-            if (!state.Assigned || state.Entry.Version != state.HighWater)
+            if (!state.HasFinalVersion || state.Entry.Version != state.HighWater)
             {
                 var version = state.HighWater.Next(nowMs);
-                TryReplace(state, state with { Entry = state.Entry.WithVersion(version), HighWater = version, Assigned = true });
+                TryReplace(state, state with { Entry = state.Entry.WithVersion(version), HighWater = version, HasFinalVersion = true });
                 continue;
             }
             var signed = state.Entry.Sign(_secretKey);
-            var next = state with { Entry = signed.Entry, LastSigned = signed, Pending = false, Forced = false, Assigned = false };
+            var next = state with { Entry = signed.Entry, LastSigned = signed, NeedsSigning = false, SignEvenIfUnchanged = false, HasFinalVersion = false };
             if (TryReplace(state, next))
                 return signed;
         }
     }
 
     /// <summary>Signs the entry with a new version even if its content has not changed. Used for keep-alives.</summary>
-    public SignedPeerEntry Restamp(long nowMs)
+    public SignedPeerEntry RenewVersion(long nowMs)
     {
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            if (TryReplace(state, state with { Pending = true, Forced = true, Assigned = false }))
+            if (TryReplace(state, state with { NeedsSigning = true, SignEvenIfUnchanged = true, HasFinalVersion = false }))
                 return Sign(nowMs);
         }
     }
@@ -143,10 +143,10 @@ internal sealed class LocalEntry
     public SignedPeerEntry SignAsObserver() => Entry.WithVersion(PeerVersion.OfObserver).Sign(_secretKey);
 
     /// <summary>Whether the version originates from this process, as opposed to another process with the same node id.</summary>
-    public bool IsOwn(PeerVersion version)
+    public bool IsOwnVersion(PeerVersion version)
     {
         var state = Volatile.Read(ref _state);
-        return state.Starts.Contains(version.Start) && !version.IsNewerThan(state.HighWater);
+        return state.StartTimes.Contains(version.Start) && !version.IsNewerThan(state.HighWater);
     }
 
     /// <summary>Signs a leave notification with a new version.</summary>
@@ -167,7 +167,7 @@ internal sealed class LocalEntry
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            if (!foreign.IsNewerThan(state.HighWater) || TryBeginRun(state, foreign.NextRun(nowMs)))
+            if (!foreign.IsNewerThan(state.HighWater) || TryRestartVersion(state, foreign.NextRun(nowMs)))
                 return Sign(nowMs);
         }
     }
@@ -177,24 +177,24 @@ internal sealed class LocalEntry
     /// start time for that of a process that has already left. If the clock was ahead, all further versions would be dated in the future
     /// until real time catches up.
     /// </summary>
-    public SignedPeerEntry BeginRun(long nowMs)
+    public SignedPeerEntry RestartVersion(long nowMs)
     {
         while (true)
         {
             var state = Volatile.Read(ref _state);
-            if (TryBeginRun(state, state.HighWater.NextRun(nowMs)))
+            if (TryRestartVersion(state, state.HighWater.NextRun(nowMs)))
                 return Sign(nowMs);
         }
     }
 
-    private bool TryBeginRun(Snapshot state, PeerVersion version) => TryReplace(state, state with
+    private bool TryRestartVersion(Snapshot state, PeerVersion version) => TryReplace(state, state with
     {
         Entry = state.Entry.WithVersion(version),
         HighWater = version,
-        Starts = [.. state.Starts.TakeLast(MaxStarts - 1), version.Start],
-        Pending = true,
-        Forced = true,
-        Assigned = true,
+        StartTimes = [.. state.StartTimes.TakeLast(MaxStartTimes - 1), version.Start],
+        NeedsSigning = true,
+        SignEvenIfUnchanged = true,
+        HasFinalVersion = true,
     });
 
     /// <summary>
@@ -219,16 +219,16 @@ internal sealed class LocalEntry
     /// <param name="Entry">The entry with all changes.</param>
     /// <param name="LastSigned">The last signed entry, which equals <paramref name="Entry"/> unless changes are pending.</param>
     /// <param name="HighWater">The greatest version assigned.</param>
-    /// <param name="Starts">The start times that this process has used in versions, oldest first.</param>
-    /// <param name="Pending">Whether the entry needs to be signed.</param>
-    /// <param name="Forced">Whether to sign the entry even if its content is unchanged.</param>
-    /// <param name="Assigned">Whether the entry already has the version that it will be signed with.</param>
+    /// <param name="StartTimes">The start times that this process has used in versions, oldest first.</param>
+    /// <param name="NeedsSigning">Whether the entry needs to be signed.</param>
+    /// <param name="SignEvenIfUnchanged">Whether to sign the entry even if its content is unchanged.</param>
+    /// <param name="HasFinalVersion">Whether the entry already has the version that it will be signed with.</param>
     private sealed record Snapshot(
         PeerEntry Entry,
         SignedPeerEntry LastSigned,
         PeerVersion HighWater,
-        ImmutableArray<long> Starts,
-        bool Pending,
-        bool Forced,
-        bool Assigned);
+        ImmutableArray<long> StartTimes,
+        bool NeedsSigning,
+        bool SignEvenIfUnchanged,
+        bool HasFinalVersion);
 }

@@ -51,14 +51,14 @@ internal sealed partial class DiscoveryCore
     private void TakeAnnounceEffects(AnnounceEffects effects, DiscoveryTime now)
     {
         Effects.Announce |= effects.Announce;
-        Effects.Restamp |= effects.Restamp;
-        Effects.Withdrawn.AddRange(effects.Withdrawn);
+        Effects.RenewVersion |= effects.RenewVersion;
+        Effects.WithdrawnJoins.AddRange(effects.WithdrawnJoins);
         Effects.Joins.AddRange(effects.Joins);
         foreach (var id in effects.Joins)
             RestoreAddress(id);
-        foreach (var id in effects.Observed)
+        foreach (var id in effects.UnknownNeighbors)
             _syncs.Observe(id, SyncReason.Neighbor, now.Monotonic, _options.PurgeAfter);
-        foreach (var id in effects.Refreshes)
+        foreach (var id in effects.PeersToResync)
             _syncs.Refresh(id, now.Monotonic);
         effects.Clear();
     }

@@ -64,6 +64,6 @@ internal sealed partial class DiscoveryCore
             return;
         _syncs.StopReconnecting(id);
         if (isDirect)
-            _announce?.OnFound(id);
+            _announce?.OnMissingPeerFound(id);
     }
 }

@@ -367,7 +367,7 @@ internal sealed partial class DiscoveryCore
         ScanForMissingPeers(now);
         ProbeForDuplicate(now);
         _catalog.Purge(now.WallMs);
-        Effects.Restamp |= _online && !_hasLeft && _clock.TryTick(now.Monotonic);
+        Effects.RenewVersion |= _online && !_hasLeft && _clock.TryTick(now.Monotonic);
         _announce?.HandleTimeout(now, _joinable);
     }
 

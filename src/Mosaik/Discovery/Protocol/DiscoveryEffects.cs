@@ -40,10 +40,10 @@ internal sealed class DiscoveryEffects
     public List<PeerId> Joins { get; } = [];
 
     /// <summary>The peers whose pending join requests must be canceled. Process this list before <see cref="Joins"/>.</summary>
-    public List<PeerId> Withdrawn { get; } = [];
+    public List<PeerId> WithdrawnJoins { get; } = [];
 
     /// <summary>Whether to sign a new version of the local entry.</summary>
-    public bool Restamp { get; set; }
+    public bool RenewVersion { get; set; }
 
     /// <summary>
     /// The size of a detected wall clock jump, if any. The driver must then reset the local entry's version to the current time.
@@ -74,8 +74,8 @@ internal sealed class DiscoveryEffects
         Announce = false;
         Forwarded.Clear();
         Joins.Clear();
-        Withdrawn.Clear();
-        Restamp = false;
+        WithdrawnJoins.Clear();
+        RenewVersion = false;
         ClockJump = null;
         ProbeDuplicateAt = null;
         DuplicateNode = null;

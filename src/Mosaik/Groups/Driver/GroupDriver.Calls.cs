@@ -43,7 +43,7 @@ internal sealed partial class GroupDriver
     /// <summary>Starts a strong query (leader read).</summary>
     public void SubmitQuery(StrongQueryCall call)
     {
-        _calls.Open(call);
+        _calls.AddPending(call);
         _core.Query(call, call.Query, isStrong: true, _context.Now, _batches.Current);
     }
 
@@ -54,7 +54,7 @@ internal sealed partial class GroupDriver
     {
         if (_context.Options.AnswersBeforeOnline || Status.Current.HasState)
             return false;
-        _calls.AddEarly(query);
+        _calls.DeferQuery(query);
         return true;
     }
 

@@ -14,7 +14,7 @@ internal sealed partial class GroupDriver
     private DateTimeOffset WallTime => _context.TimeProvider.GetUtcNow();
 
     /// <inheritdoc cref="HistoryGate.Recover"/>
-    public Task<string?> RecoverAsync() => DecideAsync(gate =>
+    public Task<string?> RecoverAsync() => RunOperatorCommandAsync(gate =>
     {
         var last = _core.LogPosition;
         var refusal = gate.Recover(_context.Random, WallTime, _context.Now, _batches.Current);
@@ -23,18 +23,18 @@ internal sealed partial class GroupDriver
         return refusal;
     });
 
-    /// <inheritdoc cref="HistoryGate.Keep"/>
-    public Task<string?> KeepHistoryAsync(IReadOnlyCollection<UniqueId> rivals) =>
-        DecideAsync(gate => gate.Keep(rivals, _context.Random, WallTime, _context.Now, _batches.Current));
+    /// <inheritdoc cref="HistoryGate.KeepLocalHistory"/>
+    public Task<string?> KeepHistoryAsync(IReadOnlyCollection<UniqueId> historiesToDiscard) =>
+        RunOperatorCommandAsync(gate => gate.KeepLocalHistory(historiesToDiscard, _context.Random, WallTime, _context.Now, _batches.Current));
 
-    private async Task<string?> DecideAsync(Func<HistoryGate, string?> decide)
+    private async Task<string?> RunOperatorCommandAsync(Func<HistoryGate, string?> command)
     {
         var refusal = "it has no quorum setting, or is stopping or suspended on this node";
         await _loop.InvokeAsync(() =>
         {
             // A suspended member is not connected to the other members, so it cannot determine whether a quorum exists.
             if (Gate is { } gate && !_context.IsSuspended && !_shutdown.IsLeaving && _core.Status.IsAuthorized)
-                refusal = decide(gate);
+                refusal = command(gate);
             return true;
         }).ConfigureAwait(false);
         return refusal;

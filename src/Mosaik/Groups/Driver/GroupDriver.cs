@@ -208,7 +208,7 @@ internal sealed partial class GroupDriver : IBondObserver
             else
                 ProcessInputs();
             var before = _core.LogPosition.Index;
-            _core.Flush(_context.Now, _batches.Current, moreFollows: Calls.HasCommandNext);
+            _core.Flush(_context.Now, _batches.Current, moreFollows: Calls.HasPendingCommand);
             if (_core.Role == RaftRole.Leader && _core.LogPosition.Index > before)
                 _calls.OnBatch(_core.LogPosition.Index);
             UpdateHistory();
@@ -238,7 +238,7 @@ internal sealed partial class GroupDriver : IBondObserver
             _bonds.ReconnectWithRole(GroupRole.Voter);
         }
 
-        Calls.ShareWith(_bonds.All.Length);
+        Calls.SetPeerCount(_bonds.All.Length);
         _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Current);
         if (_context.Seal.TakeRequest(_core.IsSealed, _context.Now))
             RequestSeal(isSealed: false);

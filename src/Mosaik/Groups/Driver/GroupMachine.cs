@@ -226,7 +226,7 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
         Machine is IFeatureLevels<TCommand> levels && TryUnwrap(ref command, out _) ? levels.GetFeatureLevel(command, Commands) : 1;
 
     /// <inheritdoc/>
-    public ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => Time is null ? commands : Time.Stamp(commands);
+    public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => Time is null ? commands : Time.Stamp(commands);
 
     /// <inheritdoc/>
     public virtual void DeliverReplies(object call, LogRange assigned)

@@ -97,7 +97,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         };
         if (data is null || _jobs is null || _definition.Conflict is not null || (_fault is not null && !_mustSetAside))
             return (settings, null);
-        Journal = new JournalDriver(context, data, _jobs, parts.Log) { Replaces = _mustSetAside ? _yield : null };
+        Journal = new JournalDriver(context, data, _jobs, parts.Log) { DiscardedHistory = _mustSetAside ? _yield : null };
         var seed = _definition.Resolution.Seed is { Seed: not null } found ? found.Id : (GroupId?)null;
         try
         {
@@ -176,7 +176,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
             return;
         if (gate.Conflict is { IsFenced: true } && _reported is not { IsFenced: true })
             HistoriesLog.Fenced(context.Logger, context.GroupId, Fenced.Reason);
-        if (gate.Conflict is { Peer: { } peer, Rival: var rival } && (_reported?.Peer is null || _reported.Rival != rival))
+        if (gate.Conflict is { Peer: { } peer, OtherHistoryId: var rival } && (_reported?.Peer is null || _reported.OtherHistoryId != rival))
             HistoriesLog.Conflict(context.Logger, context.GroupId, gate.Claim.Id, rival, peer);
         _reported = gate.Conflict;
         if (gate.Yield is not { } yield || ReferenceEquals(yield, _yield))

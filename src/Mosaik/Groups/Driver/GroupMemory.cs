@@ -43,16 +43,16 @@ internal sealed class GroupMemory
     public long TailLimit
     {
         get => Volatile.Read(ref _tailLimit);
-        set => Divide(() => _tailLimit = value);
+        set => UpdateShares(() => _tailLimit = value);
     }
 
     /// <summary>
     /// Returns whether the heap is too full to keep the current state while receiving a snapshot that will replace it.
     /// <paramref name="bytes"/> is the amount of snapshot data received so far.
     /// </summary>
-    public bool LacksRoom(long bytes) => bytes > HeapLimit / 128 && GC.GetTotalMemory(forceFullCollection: false) > HeapLimit / 3 * 2;
+    public bool IsTooFullForSnapshot(long bytes) => bytes > HeapLimit / 128 && GC.GetTotalMemory(forceFullCollection: false) > HeapLimit / 3 * 2;
 
-    private void Divide(Action change)
+    private void UpdateShares(Action change)
     {
         GroupLoop[] affected;
         lock (_lock)
@@ -80,7 +80,7 @@ internal sealed class GroupMemory
                 return;
             Interlocked.Add(ref memory._tailBytes, bytes - _bytes);
             if (!_isCounted)
-                memory.Divide(() => memory._loops.Add(loop));
+                memory.UpdateShares(() => memory._loops.Add(loop));
             (_bytes, _isCounted) = (bytes, true);
         }
 
@@ -88,7 +88,7 @@ internal sealed class GroupMemory
         public void Release()
         {
             Interlocked.Add(ref memory._tailBytes, -_bytes);
-            memory.Divide(() => memory._loops.Remove(loop));
+            memory.UpdateShares(() => memory._loops.Remove(loop));
         }
     }
 }

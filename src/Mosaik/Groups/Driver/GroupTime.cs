@@ -39,8 +39,8 @@ internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
         }
     }
 
-    /// <inheritdoc cref="AgreedClock.Stamp"/>
-    public ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => AgreedClock.Stamp(commands, NextStamp);
+    /// <inheritdoc cref="AgreedClock.AddTimestamps"/>
+    public ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => AgreedClock.AddTimestamps(commands, NextStamp);
 
     /// <summary>Whether an entry's timestamp changes <see cref="Current"/>.</summary>
     public bool IsChangedBy(ReadOnlySpan<byte> entry, out long stamp) => AgreedClock.TryRead(ref entry, out stamp) && stamp > _clock.Time;

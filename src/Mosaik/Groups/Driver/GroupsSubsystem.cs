@@ -56,7 +56,7 @@ internal sealed class GroupsSubsystem : ISubsystem
         if (_context.Traces is not null)
             _local.Router.Register(WireProtocol.Traces, new TraceRecordHandler(_context, Groups));
         _context.Discovery.Driver.Duplicates.Changed = Groups.WakeAll;
-        _context.Discovery.Driver.Contacts.Changed = Groups.WakeAll;
+        _context.Discovery.Driver.InitialSync.Changed = Groups.WakeAll;
         _context.Discovery.Driver.Clocks.SkewDetected = new LeaderClockMonitor(_context, Groups).OnClockSkewAsync;
         _watch = _context.Scheduler.Start(WatchAsync);
         var stored = _context.Data is { } data && new ClosedGroups(_context, data) is var closed && closed.AnnounceAtStart() ? closed : null;

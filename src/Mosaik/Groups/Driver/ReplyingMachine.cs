@@ -14,9 +14,9 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
 {
     // The retained replies for consecutive log indexes, starting at _firstRetainedIndex. Replies up to _lastDeliveredIndex are no longer
     // needed.
-    private readonly List<TReply> _kept = [];
-    private ulong _firstKept;
-    private ulong _answered;
+    private readonly List<TReply> _retained = [];
+    private ulong _firstRetainedIndex;
+    private ulong _lastDeliveredIndex;
     private TReply[] _replies = [];
 
     /// <inheritdoc/>
@@ -31,9 +31,9 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
         if (call is not ReplyCall<TReply> waiting)
             return;
         var (first, last) = (assigned.Start.Value, assigned.End.Value);
-        if (first >= _firstKept && last < _firstKept + (ulong)_kept.Count)
-            waiting.Replies = CollectionsMarshal.AsSpan(_kept).Slice((int)(first - _firstKept), (int)assigned.Count).ToArray();
-        _answered = last;
+        if (first >= _firstRetainedIndex && last < _firstRetainedIndex + (ulong)_retained.Count)
+            waiting.Replies = CollectionsMarshal.AsSpan(_retained).Slice((int)(first - _firstRetainedIndex), (int)assigned.Count).ToArray();
+        _lastDeliveredIndex = last;
     }
 
     private protected override void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context)
@@ -51,7 +51,7 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
     private protected override void EndBatch(int count, ulong first, LogRange? awaited)
     {
         EnsureCapacity(count);
-        Keep(_replies.AsSpan(0, count), first, awaited);
+        RetainAwaitedReplies(_replies.AsSpan(0, count), first, awaited);
         if (RecentReplies is { } recent && _replies is bool[] outcomes)
             recent.Add(first, outcomes.AsSpan(0, count));
         Array.Clear(_replies, 0, count);
@@ -63,24 +63,24 @@ internal sealed class ReplyingMachine<TCommand, TQuery, TResult, TReply>(
             Array.Resize(ref _replies, Math.Max(count, 2 * _replies.Length));
     }
 
-    private void Keep(ReadOnlySpan<TReply> replies, ulong first, LogRange? awaited)
+    private void RetainAwaitedReplies(ReadOnlySpan<TReply> replies, ulong first, LogRange? awaited)
     {
         // Keep the replies from earlier batches only if the awaited range directly follows them. This happens when a call's commands span
         // several batches.
-        if (awaited is not { } range || range.Start.Value != _firstKept + (ulong)_kept.Count)
+        if (awaited is not { } range || range.Start.Value != _firstRetainedIndex + (ulong)_retained.Count)
         {
-            _kept.Clear();
-            _answered = 0;
+            _retained.Clear();
+            _lastDeliveredIndex = 0;
         }
-        else if (_answered >= _firstKept)
+        else if (_lastDeliveredIndex >= _firstRetainedIndex)
         {
-            _kept.RemoveRange(0, (int)Math.Min((ulong)_kept.Count, _answered + 1 - _firstKept));
+            _retained.RemoveRange(0, (int)Math.Min((ulong)_retained.Count, _lastDeliveredIndex + 1 - _firstRetainedIndex));
         }
 
         if (awaited is not { } wanted)
             return;
-        _firstKept = wanted.Start.Value - (ulong)_kept.Count;
+        _firstRetainedIndex = wanted.Start.Value - (ulong)_retained.Count;
         var from = (int)(wanted.Start.Value - first);
-        _kept.AddRange(replies.Slice(from, (int)wanted.Count));
+        _retained.AddRange(replies.Slice(from, (int)wanted.Count));
     }
 }

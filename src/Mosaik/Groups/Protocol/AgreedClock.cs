@@ -30,8 +30,8 @@ internal sealed class AgreedClock
     private static readonly TimeSpan PauseAfter = TimeSpan.FromSeconds(5), RewindAfter = TimeSpan.FromSeconds(30);
 
     // A lower bound for the agreed time, and the local monotonic time at which it was observed.
-    private long _known;
-    private TimeSpan? _knownAt, _aheadSince, _farAheadSince;
+    private long _lowerBound;
+    private TimeSpan? _lowerBoundAt, _aheadSince, _farAheadSince;
 
     /// <summary>An id that is hashed into the signature of every state machine whose commands have timestamps.</summary>
     public static UniqueId Signature { get; } = UniqueId.From("mosaik.net/groups/agreed-time/1");
@@ -46,25 +46,25 @@ internal sealed class AgreedClock
     public bool MayRewind { get; set; }
 
     /// <summary>Returns a timestamp without its rewind mark.</summary>
-    public static long TimeOf(long stamp) => stamp & ~RewindFlag;
+    public static long TimeOf(long timestamp) => timestamp & ~RewindFlag;
 
     /// <summary>Reads the timestamp at the start of an entry, and advances past it.</summary>
-    public static bool TryRead(ref ReadOnlySpan<byte> entry, out long stamp)
+    public static bool TryRead(ref ReadOnlySpan<byte> entry, out long timestamp)
     {
-        if (!BinaryPrimitives.TryReadInt64LittleEndian(entry, out stamp) || TimeOf(stamp) is < 0 or > MaxTimestamp)
+        if (!BinaryPrimitives.TryReadInt64LittleEndian(entry, out timestamp) || TimeOf(timestamp) is < 0 or > MaxTimestamp)
             return false;
         entry = entry[Length..];
         return true;
     }
 
     /// <summary>Copies commands and fills in their timestamp placeholders. Only the leader calls it.</summary>
-    public static ReadOnlyMemory<byte>[] Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long stamp)
+    public static ReadOnlyMemory<byte>[] AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long timestamp)
     {
         var stamped = new ReadOnlyMemory<byte>[commands.Length];
         for (var i = 0; i < stamped.Length; i++)
         {
             var copy = commands[i].ToArray();
-            BinaryPrimitives.WriteInt64LittleEndian(copy, stamp);
+            BinaryPrimitives.WriteInt64LittleEndian(copy, timestamp);
             stamped[i] = copy;
         }
 
@@ -80,7 +80,7 @@ internal sealed class AgreedClock
         if (MayRewind && NeedsRewind(now))
             return wall | RewindFlag;
         var pauses = now - _aheadSince >= PauseAfter && Time - wall <= MaxPauseMs;
-        return Math.Min(Math.Max(wall, pauses ? Time : Floor(now)), MaxTimestamp);
+        return Math.Min(Math.Max(wall, pauses ? Time : MinTimestamp(now)), MaxTimestamp);
     }
 
     /// <summary>Compares the time with an offset that the clocks of a quorum do not exceed, or with null if they are unknown.</summary>
@@ -91,25 +91,25 @@ internal sealed class AgreedClock
 
         // A pause outlasts a lost quorum. Otherwise the time would jump ahead by the length of the pause.
         if (upperBound is not null)
-            _aheadSince = QuorumClock.OffsetOf(Floor(now), now) - upperBound > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
+            _aheadSince = QuorumClock.OffsetOf(MinTimestamp(now), now) - upperBound > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
         _farAheadSince = QuorumClock.OffsetOf(Time, now) - upperBound > MaxPauseMs ? _farAheadSince ?? now : null;
     }
 
     public bool NeedsRewind(TimeSpan now) => now - _farAheadSince >= RewindAfter;
 
     /// <summary>Sets the clock to the timestamp of the command that is about to be applied.</summary>
-    public void Advance(long stamp, TimeSpan now)
+    public void Advance(long timestamp, TimeSpan now)
     {
-        if (stamp <= Time)
+        if (timestamp <= Time)
             return;
-        if (stamp >= RewindFlag)
+        if (timestamp >= RewindFlag)
             Reset();
-        Time = TimeOf(stamp);
-        if (Time > Floor(now) || (_farAheadSince is null && now - _aheadSince >= PauseAfter))
-            (_known, _knownAt) = (Time, now);
+        Time = TimeOf(timestamp);
+        if (Time > MinTimestamp(now) || (_farAheadSince is null && now - _aheadSince >= PauseAfter))
+            (_lowerBound, _lowerBoundAt) = (Time, now);
     }
 
-    public void Reset() => (Time, _known, _knownAt, _aheadSince, _farAheadSince) = (0, 0, null, null, null);
+    public void Reset() => (Time, _lowerBound, _lowerBoundAt, _aheadSince, _farAheadSince) = (0, 0, null, null, null);
 
     /// <summary>Serializes the time for a snapshot.</summary>
     public ReadOnlyMemory<byte> Save()
@@ -133,5 +133,5 @@ internal sealed class AgreedClock
     /// The lowest timestamp that a leader may assign. It advances at 90% of real time, so that entries still expire while the
     /// clocks are behind.
     /// </summary>
-    private long Floor(TimeSpan now) => _knownAt is { } at ? _known + ((now - at).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
+    private long MinTimestamp(TimeSpan now) => _lowerBoundAt is { } at ? _lowerBound + ((now - at).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
 }

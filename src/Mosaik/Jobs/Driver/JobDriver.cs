@@ -48,7 +48,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
     public long WallTime => Group.Time.WallTime;
 
-    protected override TimeSpan NextBatchAt => _session.NextCommand;
+    protected override TimeSpan NextBatchAt => _session.NextCommandAt;
 
     /// <summary>Reads the local replica under the lock. The result must not reference mutable parts of the replica.</summary>
     public T Read<T>(Func<JobTableCore, T> read)

@@ -30,7 +30,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     public static JobExecution Start(JobDriver driver, LocalAttempt attempt)
     {
         var execution = new JobExecution(driver, attempt, (JobWorker)attempt.Worker!); // a started attempt has a worker
-        _ = driver.Context.Scheduler.StartForApplication(execution.RunAsync); // RunAsync reports its completion to the driver
+        _ = driver.Context.Scheduler.StartApplicationCode(execution.RunAsync); // RunAsync reports its completion to the driver
         return execution;
     }
 

@@ -11,7 +11,7 @@ namespace Mosaik.Jobs.Protocol;
 /// </summary>
 /// <remarks>
 /// The driver calls <see cref="Advance"/> after every input, and again at the deadline that the method returns. When
-/// <see cref="NextCommand"/> is reached, the driver calls <see cref="TakeCommand"/>, retries the command until it is applied, and then
+/// <see cref="NextCommandAt"/> is reached, the driver calls <see cref="TakeCommand"/>, retries the command until it is applied, and then
 /// calls <see cref="OnExecuted"/>.
 /// </remarks>
 internal sealed partial class JobSessionCore
@@ -29,7 +29,7 @@ internal sealed partial class JobSessionCore
 
     // The earliest time at which this node may expire leases, or null if this node is not the leader. A new leader waits for a grace
     // period, so that live processes can renew their leases after an outage.
-    private TimeSpan? _expiresFrom;
+    private TimeSpan? _mayExpireLeasesAt;
 
     public JobSessionCore(ulong id, SessionSettings settings)
     {
@@ -47,7 +47,7 @@ internal sealed partial class JobSessionCore
     /// The time at which this process next has a command to send. Only the leader sends commands in order to expire leases or to make
     /// delayed jobs ready.
     /// </summary>
-    public TimeSpan NextCommand
+    public TimeSpan NextCommandAt
     {
         get
         {
@@ -57,7 +57,7 @@ internal sealed partial class JobSessionCore
             if (_settling.Count > 0 || !Offers().SequenceEqual(own?.Presence.Offers ?? []))
                 return TimeSpan.Zero;
             var next = Min(_requests.NextSend(Table), own is null ? TimeSpan.MaxValue : _leases.RenewAt);
-            if (_expiresFrom is not { } from)
+            if (_mayExpireLeasesAt is not { } from)
                 return next;
             if (Table.NextDue is not long.MaxValue and var due)
                 next = Min(next, _appliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(Math.Clamp(due - Table.Time, 0, JobLimits.LeaseMs))));
@@ -70,9 +70,9 @@ internal sealed partial class JobSessionCore
     {
         Table.Apply(command, time);
         _appliedAt = now;
-        Track(command.Number.Session, now);
+        TrackLease(command.Number.Session, now);
         foreach (var expiration in command.Expirations)
-            Track(expiration.Session, now);
+            TrackLease(expiration.Session, now);
     }
 
     /// <summary>Replaces the local replica with one that was loaded from a snapshot.</summary>
@@ -81,14 +81,14 @@ internal sealed partial class JobSessionCore
         (Table, _appliedAt, _hasTableChanged) = (table, now, true);
         _leases.Clear();
         foreach (var holder in table.Holders)
-            Track(holder.Session, now);
+            TrackLease(holder.Session, now);
     }
 
     public void Submit(JobRequest request, TimeSpan now) => _requests.Add(request, now);
 
     public TimeSpan Advance(TimeSpan now, bool isLeader, TimeSpan timeoutsStartAt = default)
     {
-        _expiresFrom = isLeader ? _expiresFrom ?? now + (_settings.Lease / 4) : null;
+        _mayExpireLeasesAt = isLeader ? _mayExpireLeasesAt ?? now + (_settings.Lease / 4) : null;
         AdvanceWorkers(now);
         return Min(_requests.Expire(now, timeoutsStartAt), NextWorkerDeadline);
     }
@@ -98,13 +98,13 @@ internal sealed partial class JobSessionCore
         _lastRenewal = Math.Max(_lastRenewal + 1, now.Ticks);
         _requests.Take(Table, now);
         return _inFlight = new JobCommand(
-            Table.Sessions.Stamp(_id, ++_lastNumber),
+            Table.Sessions.CreateCommandNumber(_id, ++_lastNumber),
             new Presence(_settings.Node, _lastRenewal, (long)Math.Ceiling(_settings.Lease.TotalMilliseconds), [.. Offers()]),
             _settings.Admission,
             [.. _settling.Take(JobLimits.BatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault())],
             _requests.BuildJobs(),
             _requests.BuildOperations(),
-            now >= _expiresFrom ? [.. _leases.GetExpired(now).Select(static lease => new Expiration(lease.Holder, lease.Renewal.Ticks))] : []);
+            now >= _mayExpireLeasesAt ? [.. _leases.GetExpired(now).Select(static lease => new Expiration(lease.Holder, lease.Renewal.Ticks))] : []);
     }
 
     /// <summary>Rebuilds the in-flight command for a retry. Requests that have since failed or been canceled are replaced with no-ops.</summary>
@@ -141,7 +141,7 @@ internal sealed partial class JobSessionCore
         AdvanceWorkers(TimeSpan.MaxValue);
     }
 
-    private void Track(ulong session, TimeSpan now)
+    private void TrackLease(ulong session, TimeSpan now)
     {
         _hasTableChanged = true;
         if (Table.FindHolder(session)?.Presence is { } presence)

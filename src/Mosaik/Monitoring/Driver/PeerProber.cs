@@ -23,7 +23,7 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
     private readonly Lock _lock = new();
     private readonly LocalNode _node = discovery.Driver.Node;
     private readonly SortedDictionary<PeerId, (StatusPoller Poller, DateTimeOffset StartedAt)> _probed = [];
-    private TimeSpan? _until; // null while no watcher requests probing
+    private TimeSpan? _probeUntil; // null while no watcher requests probing
 
     /// <summary>Keeps probing for at least <paramref name="time"/>, and returns the current results.</summary>
     public IReadOnlyList<PeerProbeResult> KeepProbing(TimeSpan time)
@@ -31,27 +31,27 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
         lock (_lock)
         {
             var now = _node.Now;
-            if (_until is null && time > TimeSpan.Zero)
+            if (_probeUntil is null && time > TimeSpan.Zero)
             {
-                _until = now;
+                _probeUntil = now;
                 SelectPeers();
                 _node.StartBackgroundTask(RunAsync);
             }
 
-            if (_until < now + time)
-                _until = now + time;
+            if (_probeUntil < now + time)
+                _probeUntil = now + time;
             return [.. _probed.Select(probed => ResultOf(probed.Key, probed.Value.Poller, now))];
         }
     }
 
     private PeerProbeResult ResultOf(PeerId peer, StatusPoller poller, TimeSpan now)
     {
-        var (reach, (path, rtt)) = (poller.GetReachability(), poller.LastPath);
-        if (reach.OutageAt(now) is { } why)
-            return new PeerProbeResult(peer, PeerProbeState.Unresponsive, now - reach.PendingSince ?? default) { Reason = why, Name = peerNames.NameOf(peer) };
-        return reach.RespondedAt is { } respondedAt
+        var (reachability, (path, rtt)) = (poller.GetReachability(), poller.LastPath);
+        if (reachability.OutageAt(now) is { } reason)
+            return new PeerProbeResult(peer, PeerProbeState.Unresponsive, now - reachability.PendingSince ?? default) { Reason = reason, Name = peerNames.NameOf(peer) };
+        return reachability.RespondedAt is { } respondedAt
             ? new PeerProbeResult(peer, path is TransportAddress.Relay ? PeerProbeState.Relayed : PeerProbeState.Direct, now - respondedAt) { Rtt = rtt ?? default }
-            : new PeerProbeResult(peer, PeerProbeState.Pending, now - reach.PendingSince ?? default) { Name = peerNames.NameOf(peer) };
+            : new PeerProbeResult(peer, PeerProbeState.Pending, now - reachability.PendingSince ?? default) { Name = peerNames.NameOf(peer) };
     }
 
     private async Task RunAsync()
@@ -73,7 +73,7 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
     {
         lock (_lock)
         {
-            if (!isStopping && _node.Now < _until)
+            if (!isStopping && _node.Now < _probeUntil)
             {
                 SelectPeers();
                 return true;
@@ -82,7 +82,7 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
             foreach (var (poller, _) in _probed.Values)
                 poller.Dispose();
             _probed.Clear();
-            _until = isStopping ? TimeSpan.MaxValue : null; // MaxValue prevents a restart
+            _probeUntil = isStopping ? TimeSpan.MaxValue : null; // MaxValue prevents a restart
             return false;
         }
     }
@@ -93,12 +93,12 @@ internal sealed class PeerProber(NetworkDiscovery discovery, NetworkStreams stre
     /// </summary>
     private void SelectPeers()
     {
-        var (catalog, own, now) = (discovery.Catalog, discovery.Driver.Local.Entry, _node.Now);
-        var members = own.Groups.IsEmpty ? [] : catalog.Peers.Where(peer => peer.Groups.Any(own.Groups.Contains)).Select(static peer => peer.Id).Order().ToList();
-        var awaited = streams.Tallies().Where(static end => end is { IsProducer: false, Connected: 0 })
+        var (catalog, localEntry, now) = (discovery.Catalog, discovery.Driver.Local.Entry, _node.Now);
+        var members = localEntry.Groups.IsEmpty ? [] : catalog.Peers.Where(peer => peer.Groups.Any(localEntry.Groups.Contains)).Select(static peer => peer.Id).Order().ToList();
+        var awaited = streams.GetCounters().Where(static end => end is { IsProducer: false, Connected: 0 })
             .SelectMany(end => catalog.PeersOf(end.Stream)).Select(static peer => peer.Id).Order();
-        var silent = _probed.Where(probed => probed.Value.Poller.GetReachability().OutageAt(now) is not null).Select(static probed => probed.Key);
-        var chosen = members.Concat(silent).Concat(_node.GetActivePeers()).Concat(awaited).Distinct().Where(peer => peer != _node.Id)
+        var unresponsive = _probed.Where(probed => probed.Value.Poller.GetReachability().OutageAt(now) is not null).Select(static probed => probed.Key);
+        var chosen = members.Concat(unresponsive).Concat(_node.GetActivePeers()).Concat(awaited).Distinct().Where(peer => peer != _node.Id)
             .Select(catalog.Get).OfType<PeerInfo>().Take(MaxProbedPeers).ToList();
         foreach (var (peer, (poller, startedAt)) in _probed.ToList())
         {

@@ -24,15 +24,15 @@ internal sealed class StatusHandler(NetworkId network, StatusSource source, Link
     /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
-        using var first = inbound.StartDeadline(termination);
-        var link = await inbound.AcceptLinkAsync(first, termination).ConfigureAwait(false);
+        using var firstRequestDeadline = inbound.StartDeadline(termination);
+        var link = await inbound.AcceptLinkAsync(firstRequestDeadline, termination).ConfigureAwait(false);
         await using var closing = link.ConfigureAwait(false);
 
         // On a graceful shutdown, notify the client directly. The client could otherwise miss the gossiped leave notification and report a
         // crash. Cancellation callbacks run in reverse registration order, so this callback runs before the link is closed.
         await using var departure = termination.UnsafeRegister(_ => NotifyDeparture(link), null).ConfigureAwait(false);
         link.Receiver.MaxPayload = 2 * UniqueId.Length; // a request is the network id plus a few bytes
-        var request = await link.ReceiveAsync(first).ConfigureAwait(false);
+        var request = await link.ReceiveAsync(firstRequestDeadline).ConfigureAwait(false);
         var pause = new Signal(context.Scheduler, context.TimeProvider);
         while (true)
         {

@@ -46,7 +46,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
     public void Start()
     {
         var token = _stop.Token;
-        Update(reach => reach.WithRequest(node.Now));
+        Update(reachability => reachability.WithRequest(node.Now));
         node.StartBackgroundTask(() => RunAsync(token));
     }
 
@@ -66,7 +66,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
     }
 
     /// <summary>Records why the peer does not respond.</summary>
-    public void RecordFailure(OutageReason reason) => Update(reach => reach.WithFailure(reason));
+    public void RecordFailure(OutageReason reason) => Update(reachability => reachability.WithFailure(reason));
 
     /// <summary>Retries an unresponsive peer immediately. Called when discovery shows that the peer is running.</summary>
     public void RetryNow() => _wake.Set();
@@ -113,7 +113,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
     {
         try
         {
-            Update(reach => reach.WithRequest(node.Now));
+            Update(reachability => reachability.WithRequest(node.Now));
             var link = await _client.OpenAsync(peer, token).ConfigureAwait(false);
             await using (link.ConfigureAwait(false))
             {
@@ -125,7 +125,7 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
                     if (!keepOpen || timing.Interval >= StatusClient.MaxIdleTime)
                         return keepOpen ? timing.Interval : timing.ReconnectInterval;
                     await _client.PauseAsync(timing.Interval, token).ConfigureAwait(false);
-                    Update(reach => reach.WithRequest(node.Now));
+                    Update(reachability => reachability.WithRequest(node.Now));
                 }
             }
         }

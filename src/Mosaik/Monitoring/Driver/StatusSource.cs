@@ -42,10 +42,10 @@ internal sealed class StatusSource(
     {
         Streams =
         [
-            .. streams.Tallies().Select(static t => new StreamFigures
+            .. streams.GetCounters().Select(static t => new StreamFigures
             {
                 Id = t.Stream,
-                Datum = NameOf(t.Datum),
+                Datum = NameOf(t.MessageType),
                 IsProducer = t.IsProducer,
                 Connected = t.Connected,
                 Datums = t.Datums,
@@ -62,13 +62,13 @@ internal sealed class StatusSource(
     {
         var report = Read();
         groups.Context.Budget.Changed?.Invoke(); // refresh the memory and disk usage, which an idle node does not measure
-        var isReal = ReferenceEquals(_node.Links.TimeProvider, TimeProvider.System); // a simulated node has no process of its own
+        var usesSystemClock = ReferenceEquals(_node.Links.TimeProvider, TimeProvider.System); // a simulated node has no process of its own
         return report with
         {
             Details = new NodeDetails
             {
-                CpuTime = isReal ? Environment.CpuUsage.TotalTime / Environment.ProcessorCount : default,
-                Memory = isReal ? Environment.WorkingSet : 0,
+                CpuTime = usesSystemClock ? Environment.CpuUsage.TotalTime / Environment.ProcessorCount : default,
+                Memory = usesSystemClock ? Environment.WorkingSet : 0,
                 Quotas = BudgetMonitor.Read(groups, UsageReport.MaxGroups),
                 Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
                 Streams = [.. report.Streams.Take(StatusCodec.MaxListed).Select(DetailsOf)],
@@ -81,7 +81,7 @@ internal sealed class StatusSource(
                        select (status.Id, voter),
                 ],
                 Probes = _prober.KeepProbing(request.ProbeFor),
-                Conflicts = [.. groups.Drivers.Where(static one => one.Status.Current.Core.Conflict is not null).OrderBy(static one => one.GroupId).Select(MemberReports.Of)],
+                Conflicts = [.. groups.Drivers.Where(static driver => driver.Status.Current.Core.Conflict is not null).OrderBy(static driver => driver.GroupId).Select(MemberReports.Of)],
                 Events = EventsAfter(request.EventsAfter),
                 Configuration = ReadConfiguration() with { Groups = [.. report.Groups.Take(StatusCodec.MaxListed).Select(ConfigurationOf)] },
                 Queues = [.. jobs.Opened.Where(static queue => queue.Options.Secret is null).Select(static queue => (queue.Group.Id, queue.GetStatistics()))],
@@ -117,16 +117,16 @@ internal sealed class StatusSource(
     {
         if (groups.Find(report.Id) is not { } group)
             return new GroupDetails("", 0, 0, 0, default, 0, default, 0); // the node has just left the group
-        var (quorum, account) = (group.Status.Current.Core.QuorumStatus, group.Statistics);
-        var (writes, time) = account.Writes;
+        var (quorum, statistics) = (group.Status.Current.Core.QuorumStatus, group.Statistics);
+        var (writes, time) = statistics.Writes;
         return new GroupDetails(
-            account.Name ?? "", quorum.Needed, quorum.Present, quorum.WithoutState, account.LeaderAge, writes, time, group.LogBytes);
+            statistics.Name ?? "", quorum.Needed, quorum.Present, quorum.WithoutState, statistics.LeaderAge, writes, time, group.LogBytes);
     }
 
     private GroupConfiguration ConfigurationOf(GroupFigures report)
     {
         if (groups.Find(report.Id) is not { } group)
-            return new GroupConfiguration(0, 0, MayBootstrap: false); // the node has just left the group
+            return new GroupConfiguration(0, 0, AllowBootstrap: false); // the node has just left the group
         var (configured, status) = (group.Options.Safety.VoterCount, group.Status.Current.Core);
         return new GroupConfiguration(configured, status.Voters.Count > 0 ? status.TargetVoters : configured, status.QuorumStatus.AllowBootstrap);
     }

@@ -10,7 +10,7 @@ internal sealed record WatchSettings
     public bool IncludesSelf { get; init; }
 
     /// <summary>Whether the nodes should probe their peers, which costs each node one connection per peer.</summary>
-    public bool Probes { get; init; } = true;
+    public bool ProbesPeers { get; init; } = true;
 
     /// <summary>
     /// User-supplied names of streams, collections or tags. A name is shown instead of the matching id if no node reports a name for that

@@ -64,7 +64,7 @@ internal sealed class Watcher : IAsyncDisposable
     /// How long each polled node is asked to keep probing its peers. The duration exceeds the polling interval, so probing continues
     /// between requests.
     /// </summary>
-    private TimeSpan ProbeFor => _settings.Probes ? (2 * _settings.Interval) + ReconnectInterval : TimeSpan.Zero;
+    private TimeSpan ProbeFor => _settings.ProbesPeers ? (2 * _settings.Interval) + ReconnectInterval : TimeSpan.Zero;
 
     /// <summary>Waits for the next overview.</summary>
     /// <exception cref="NetworkClosedException">The watcher or its node has stopped.</exception>
@@ -130,7 +130,7 @@ internal sealed class Watcher : IAsyncDisposable
         }
 
         var observations = peers.Select(peer => new PeerObservation(peer.Entry, EnsurePoller(peer)?.GetReachability(), _node.PathTo(peer.Id), peer.Rtt)).ToList();
-        var own = _settings.IncludesSelf
+        var localReport = _settings.IncludesSelf
             ? _source.ReadDetails(RequestFor(_node.Id))
             : _source.ReadName() with
             {
@@ -141,7 +141,7 @@ internal sealed class Watcher : IAsyncDisposable
             observations.Add(new PeerObservation(_discovery.Driver.Local.Entry, new PollReachability(ResponseTimeout).WithResponse(now), null, null));
         lock (_lock)
         {
-            _core.OnReport(own, now);
+            _core.OnReport(localReport, now);
             return _core.BuildOverview(observations, now, _node.Links.TimeProvider.GetUtcNow(), _discovery.Driver.Poller?.Catalogs);
         }
     }

@@ -10,7 +10,7 @@ namespace Mosaik.Monitoring.Protocol;
 /// </summary>
 internal static class BondsCodec
 {
-    private const byte Mark = 0xb0;
+    private const byte SectionTag = 0xb0;
     private const int MaxPeers = 1024, MaxBonds = 16 * 1024;
 
     /// <summary>Writes the section, unless there are too many peers or bonds to fit in one response.</summary>
@@ -20,7 +20,7 @@ internal static class BondsCodec
         var peers = lists.SelectMany(static list => list).Distinct().Order().ToList();
         if (report.Bonds.Count == 0 || peers.Count > MaxPeers || lists.Sum(static list => list.Count) > MaxBonds)
             return;
-        writer.WriteByte(Mark);
+        writer.WriteByte(SectionTag);
         writer.WriteCount(peers.Count);
         foreach (var peer in peers)
             writer.WriteRaw(peer.AsSpan());
@@ -35,7 +35,7 @@ internal static class BondsCodec
     public static Dictionary<GroupId, IReadOnlyList<PeerId>> Read(ref PostcardReader reader, GroupFigures[] groups)
     {
         Dictionary<GroupId, IReadOnlyList<PeerId>> bonds = [];
-        if (!reader.TryReadMark(Mark))
+        if (!reader.TryReadSectionTag(SectionTag))
             return bonds;
         var peers = reader.ReadList(MaxPeers, PostcardFields.ReadPeerUnchecked, PeerId.Length);
         var left = MaxBonds;

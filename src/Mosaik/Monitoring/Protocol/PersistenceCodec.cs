@@ -14,9 +14,9 @@ internal static class PersistenceCodec
     /// <summary>
     /// The maximum length of the <see cref="GroupFigures.MissingVoters"/> text in this section. Older releases cannot read a longer text.
     /// </summary>
-    public const int MaxClause = 160;
+    public const int MaxReasonLength = 160;
 
-    private const byte Mark = 0xb1;
+    private const byte SectionTag = 0xb1;
     private const int MaxVoters = 32, MinItemBytes = 4;
 
     public static void Write(ref PostcardWriter writer, NodeFigures report)
@@ -26,12 +26,12 @@ internal static class PersistenceCodec
             .Where(static item => item.Clause.Length > 0 || item.Persistence is not null).ToList();
         if (items.Count == 0)
             return;
-        writer.WriteByte(Mark);
+        writer.WriteByte(SectionTag);
         writer.WriteCount(items.Count);
-        foreach (var (at, clause, persistence) in items)
+        foreach (var (at, reason, persistence) in items)
         {
             writer.WriteCount(at);
-            writer.WriteString(clause.AsSpan(0, Math.Min(clause.Length, MaxClause)));
+            writer.WriteString(reason.AsSpan(0, Math.Min(reason.Length, MaxReasonLength)));
             var voters = persistence?.Voters is { Count: <= MaxVoters } few ? few : [];
             writer.WriteCount(voters.Count);
             foreach (var voter in voters)
@@ -48,15 +48,15 @@ internal static class PersistenceCodec
     /// <summary>Reads the section, if it is present, and adds its fields to the groups.</summary>
     public static void ReadInto(ref PostcardReader reader, GroupFigures[] groups)
     {
-        var count = reader.TryReadMark(Mark) ? reader.ReadCount(groups.Length, MinItemBytes) : 0;
+        var count = reader.TryReadSectionTag(SectionTag) ? reader.ReadCount(groups.Length, MinItemBytes) : 0;
         for (var i = 0; i < count && reader.TryReadVariant((uint)groups.Length, out var at); i++)
         {
-            var clause = StatusCodec.ReadName(ref reader, MaxClause);
+            var reason = StatusCodec.ReadName(ref reader, MaxReasonLength);
             var voters = reader.ReadList(MaxVoters, PostcardFields.ReadPeerUnchecked, PeerId.Length);
             DiskTotals? disk = reader.ReadBool() ? new(reader.ReadNumber(), reader.ReadNumber(), reader.ReadTime()) : null;
             groups[at] = groups[at] with
             {
-                MissingVoters = clause.Length > 0 ? clause : null,
+                MissingVoters = reason.Length > 0 ? reason : null,
                 Persistence = voters.Length > 0 || disk is not null ? new PersistenceStatus(voters, disk) : null,
             };
         }

@@ -65,12 +65,12 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
     }
 
     /// <summary>Called when the peer connects to this node.</summary>
-    public void OnSeen(PeerId peer)
+    public void OnInboundConnection(PeerId peer)
     {
         var now = Now;
         lock (_lock)
         {
-            _budget.OnSeen(peer, now);
+            _budget.OnInboundConnection(peer, now);
             Wake(peer);
         }
     }

@@ -37,7 +37,7 @@ internal sealed class LinkReceiver : IDisposable
     /// If set, a message above <see cref="MaxPayload"/> is discarded and this callback receives its size. If null, such a message closes
     /// the link.
     /// </summary>
-    public Action<uint>? TooLargeSkipped { get; set; }
+    public Action<uint>? OversizedMessageSkipped { get; set; }
 
     /// <summary>Called after each read that leaves a message incomplete. Must not block or throw.</summary>
     public Action? PartReceived { get; set; }
@@ -178,9 +178,9 @@ internal sealed class LinkReceiver : IDisposable
 
                 if (status == FrameStatus.TooLarge)
                 {
-                    if (TooLargeSkipped is null || _frames.DeclaredLength is not { } size)
+                    if (OversizedMessageSkipped is null || _frames.DeclaredLength is not { } size)
                         throw AbortTooLarge();
-                    TooLargeSkipped(size);
+                    OversizedMessageSkipped(size);
                     bytesToSkip = FrameBuffer.HeaderLength + (long)size;
                     continue;
                 }

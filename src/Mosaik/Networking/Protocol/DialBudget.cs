@@ -70,7 +70,7 @@ internal sealed class DialBudget
     public void OnSuccess(PeerId peer) => _peerLimits.Remove(peer);
 
     /// <summary>Resets a peer's limit after an inbound connection, at most once a minute.</summary>
-    public void OnSeen(PeerId peer, TimeSpan now)
+    public void OnInboundConnection(PeerId peer, TimeSpan now)
     {
         if (_peerLimits.TryGetValue(peer, out var limit) && now >= limit.NextResetAt)
             _peerLimits[peer] = new PeerLimit(now, now + MinResetInterval);
@@ -103,7 +103,7 @@ internal sealed class DialBudget
     }
 
     /// <param name="RestoredAt">The time at which the peer's burst is fully restored. Each attempt adds one interval.</param>
-    /// <param name="NextResetAt">The earliest time at which <see cref="OnSeen"/> resets the limit again.</param>
+    /// <param name="NextResetAt">The earliest time at which <see cref="OnInboundConnection"/> resets the limit again.</param>
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct PeerLimit(TimeSpan RestoredAt, TimeSpan NextResetAt);
 }

@@ -11,8 +11,8 @@ namespace Mosaik.Primitives;
 /// </summary>
 internal sealed class ComparedMembers
 {
-    private const string Omit = "or exclude it with [JsonIgnore]";
-    private const string Include = "Give the member a public setter, or make the serializer include or ignore it";
+    private const string IgnoreAdvice = "or exclude it with [JsonIgnore]";
+    private const string IncludeAdvice = "Give the member a public setter, or make the serializer include or ignore it";
 
     /// <param name="type">The type.</param>
     /// <param name="contract">The type's System.Text.Json metadata, or null if another serializer is used.</param>
@@ -27,7 +27,7 @@ internal sealed class ComparedMembers
         {
             // For a collection, compare only fields and auto-properties. Other properties, such as Capacity, are implementation details.
             Stored = [.. stored.Where(static member => member is not PropertyInfo property || MemberStorage.IsAutomatic(property))
-                .Select(static member => Of(member, $"Only the elements of a collection are serialized. Move the member to a type that contains the collection, {Omit}"))];
+                .Select(static member => Of(member, $"Only the elements of a collection are serialized. Move the member to a type that contains the collection, {IgnoreAdvice}"))];
             return;
         }
 
@@ -36,15 +36,15 @@ internal sealed class ComparedMembers
             .Select(MemberStorage.FieldOf).OfType<FieldInfo>().Select(static field => (field.DeclaringType, field.Name)).ToHashSet();
         Hidden = [.. all.OfType<FieldInfo>()
             .Where(field => !isFramework && !coveredFields.Contains((field.DeclaringType, field.Name)) && !field.FieldType.IsAssignableTo(typeof(Delegate)))
-            .Select(static field => Of(field, $"Expose the field as a property, mark it with [JsonInclude], {Omit}"))];
+            .Select(static field => Of(field, $"Expose the field as a property, mark it with [JsonInclude], {IgnoreAdvice}"))];
         if (contract is null)
         {
             // Compare computed properties only if they are scalars. An object-valued property could return a new object on every call,
             // which would make the comparison recurse indefinitely.
             var scalars = publicMembers.Where(static member => member is PropertyInfo property && Type.GetTypeCode(property.PropertyType) != TypeCode.Object && !MemberStorage.IsIgnored(member));
             Stored = [.. stored.Where(static member => member is PropertyInfo { CanWrite: true } || !MemberStorage.IsIgnored(MemberStorage.FieldOf(member) ?? member))
-                .Select(static member => Of(member, Include))];
-            Computed = Hidden.Length == 0 ? [] : [.. scalars.Except(stored).Where(member => !ReadsIgnoredMember(member)).Select(static member => Of(member, Include))];
+                .Select(static member => Of(member, IncludeAdvice))];
+            Computed = Hidden.Length == 0 ? [] : [.. scalars.Except(stored).Where(member => !ReadsIgnoredMember(member)).Select(static member => Of(member, IncludeAdvice))];
             return;
         }
 
@@ -54,7 +54,7 @@ internal sealed class ComparedMembers
         Stored =
         [
             .. written[true].Select(property => Of(property, contract.Reads(property))),
-            .. omitted.Select(static field => Of(field, $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {Omit}")),
+            .. omitted.Select(static field => Of(field, $"Set IncludeFields in the JSON options, mark the field with [JsonInclude], {IgnoreAdvice}")),
         ];
 
         // Compare computed properties if they may expose a private field. Under Native AOT, private fields cannot be inspected, so assume
@@ -101,13 +101,13 @@ internal sealed class ComparedMembers
         if (!isRead)
         {
             return new(NameOf(property), owner => Evaluate(get, owner), property.Contract(),
-                $"Give the member a public set or init accessor and a type that can be deserialized, {Omit}");
+                $"Give the member a public set or init accessor and a type that can be deserialized, {IgnoreAdvice}");
         }
 
         // If the property has a custom converter or a ShouldSerialize filter, the application omits data on purpose. Do not report that as
         // a loss.
         return new(NameOf(property), property.CustomConverter is null ? get : static _ => null, property.Contract(),
-            $"Make the constructor and the setter keep the value, write it even if it is null or the default, {Omit}")
+            $"Make the constructor and the setter keep the value, write it even if it is null or the default, {IgnoreAdvice}")
         {
             Filter = property.IgnoreCondition() is null ? property.ShouldSerialize : null,
         };

@@ -22,7 +22,7 @@ internal sealed class Acceptor(
     Func<OpenLink, CancellationToken, Task> serve) : IProtocolHandler
 {
     private readonly Lock _lock = new();
-    private readonly Gate _gate = new(subsystem, protocol.Alpn, options.AcceptIf, options.Tickets);
+    private readonly LinkAuthorizer _authorizer = new(subsystem, protocol.Alpn, options.AcceptIf, options.Tickets);
     private readonly LinkedList<OpenLink> _links = [];
     private readonly CancellationTokenSource _closing = new(); // cancels connections that are not yet admitted
     private readonly CancellationTokenSource _handlerCancellation = new(); // cancels running handlers
@@ -47,7 +47,7 @@ internal sealed class Acceptor(
         var connection = inbound.Connection;
         if (await AdmitAsync(connection).ConfigureAwait(false) is not { } verdict)
             return;
-        var watch = _gate.WatchAsync(connection, verdict);
+        var watch = _authorizer.WatchAsync(connection, verdict);
         try
         {
             if (await AcceptAsync(inbound, termination).ConfigureAwait(false) is { } link)
@@ -89,18 +89,18 @@ internal sealed class Acceptor(
         }
     }
 
-    private async ValueTask<Gate.Verdict?> AdmitAsync(ITransportConnection connection)
+    private async ValueTask<LinkAuthorizer.Verdict?> AdmitAsync(ITransportConnection connection)
     {
         try
         {
-            var verdict = await _gate.AdmitAsync(connection.RemoteId, _closing.Token).ConfigureAwait(false);
+            var verdict = await _authorizer.AdmitAsync(connection.RemoteId, _closing.Token).ConfigureAwait(false);
             if (verdict.Refusal is null)
                 return verdict;
-            _gate.Refuse(connection, CloseCode.NotAllowed, verdict.Refusal);
+            _authorizer.Refuse(connection, CloseCode.NotAllowed, verdict.Refusal);
         }
         catch (DiscoveryException e) when (e.Error == DiscoveryError.DifferentNetwork)
         {
-            _gate.Refuse(connection, CloseCode.DifferentNetwork, "it is a node of another network");
+            _authorizer.Refuse(connection, CloseCode.DifferentNetwork, "it is a node of another network");
         }
         catch (Exception e) when (e is OperationCanceledException or NetworkClosedException)
         {
@@ -108,7 +108,7 @@ internal sealed class Acceptor(
         }
         catch (MosaikException)
         {
-            _gate.Refuse(connection, CloseCode.UnknownPeer, "it is not in the catalog and did not respond to a ping");
+            _authorizer.Refuse(connection, CloseCode.UnknownPeer, "it is not in the catalog and did not respond to a ping");
         }
 
         return null;
@@ -125,7 +125,7 @@ internal sealed class Acceptor(
             _ =>
             {
                 if (firstMessage.IsExpired)
-                    _gate.Refuse(connection, CloseCode.Cancelled, "it has sent nothing; the client always sends the first message");
+                    _authorizer.Refuse(connection, CloseCode.Cancelled, "it has sent nothing; the client always sends the first message");
                 else
                     connection.Abort(CloseCode.GracefulShutdown, CloseCode.GracefulShutdown.Name);
             },

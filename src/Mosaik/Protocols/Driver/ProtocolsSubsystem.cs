@@ -71,7 +71,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
 
     /// <summary>Opens a link to a peer, provided that the peer is authorized.</summary>
     public async ValueTask<OpenLink> DialAsync(
-        WireProtocol protocol, LinkLayouts? layouts, EndpointAddress peer, Gate gate, TimeSpan drainTimeout, CancellationToken cancellationToken)
+        WireProtocol protocol, LinkLayouts? layouts, EndpointAddress peer, LinkAuthorizer authorizer, TimeSpan drainTimeout, CancellationToken cancellationToken)
     {
         if (Volatile.Read(ref _isLeaving))
             throw new NetworkClosedException(node.Failure);
@@ -79,7 +79,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         // Introduce this node to an unknown peer first, so that the peer need not connect back to identify it.
         if (discovery.Catalog.GetKnown(peer.Id) is null)
             await discovery.SyncIgnoringClockSkewAsync(peer, cancellationToken).ConfigureAwait(false);
-        var verdict = await gate.AdmitAsync(peer, cancellationToken).ConfigureAwait(false);
+        var verdict = await authorizer.AdmitAsync(peer, cancellationToken).ConfigureAwait(false);
         if (verdict.Refusal is { } refusal)
             throw new LinkException(LinkPhase.Open, LinkErrorKind.Unknown, peer.Id,
                 $"Did not connect to {peer.Id:N}, because the dial options reject it: {refusal}.");
@@ -92,7 +92,7 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
             if (!_isLeaving)
             {
                 var listNode = _outboundLinks.AddLast(link);
-                _watches.Start(() => WatchAsync(listNode, gate, verdict));
+                _watches.Start(() => WatchAsync(listNode, authorizer, verdict));
                 return link;
             }
         }
@@ -176,10 +176,10 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         }
     }
 
-    private async Task WatchAsync(LinkedListNode<OpenLink> listNode, Gate gate, Gate.Verdict verdict)
+    private async Task WatchAsync(LinkedListNode<OpenLink> listNode, LinkAuthorizer authorizer, LinkAuthorizer.Verdict verdict)
     {
         var connection = listNode.Value.Connection;
-        await gate.WatchAsync(connection, verdict).ConfigureAwait(false);
+        await authorizer.WatchAsync(connection, verdict).ConfigureAwait(false);
         await connection.WaitClosedAsync().ConfigureAwait(false);
         lock (_lock)
             _outboundLinks.Remove(listNode);

@@ -62,7 +62,7 @@ internal sealed class ChannelSet
         {
             _ownerTally = tally;
             _observer = observer;
-            Seed(tally);
+            InitializeTally(tally);
             observer();
         }
     }
@@ -144,7 +144,7 @@ internal sealed class ChannelSet
     }
 
     /// <summary>Adds the currently connected channels to a tally. The caller must hold the lock.</summary>
-    public void Seed(ChannelTally tally)
+    public void InitializeTally(ChannelTally tally)
     {
         foreach (var channel in _channels.Values)
             if (channel.IsConnected)

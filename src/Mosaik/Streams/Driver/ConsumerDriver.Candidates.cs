@@ -166,8 +166,8 @@ internal sealed partial class ConsumerDriver<T>
             _mismatched.Remove(delta.PeerId);
         if (delta.Kind == StreamPeerDeltaKind.OwnEntryChanged || delta.Entry is not { } entry || entry.HasStream(StreamId) || !_mismatched.Add(delta.PeerId))
             return;
-        StreamsLog.OtherFormat(Context.Logger, Name, delta.PeerId, mismatch.Theirs, mismatch.Ours);
-        ReportLoss(delta.PeerId, DatumLossCause.Undecodable, $"The producer uses the format {mismatch.Theirs}, and this consumer uses {mismatch.Ours}.");
+        StreamsLog.OtherFormat(Context.Logger, Name, delta.PeerId, mismatch.ProducerFormat, mismatch.ConsumerFormat);
+        ReportLoss(delta.PeerId, DatumLossCause.Undecodable, $"The producer uses the format {mismatch.ProducerFormat}, and this consumer uses {mismatch.ConsumerFormat}.");
     }
 
     /// <summary>
@@ -204,7 +204,7 @@ internal sealed partial class ConsumerDriver<T>
             rtts.Follow(id);
         else
             rtts.Unfollow(id);
-        _due.OnEvaluated(id, Context.Now, watchesRtt, Context.MonotonicOf(verdict.Expiration));
+        _due.OnEvaluated(id, Context.Now, watchesRtt, Context.ToMonotonicTime(verdict.Expiration));
 
         var subscription = _candidates[id];
         if (peer is not null && isWithinRttLimit && verdict.IsAllowed)

@@ -44,7 +44,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         _alias = alias;
         Options = options;
         Codec = StreamContext.CodecOf(options.Codec);
-        Matcher = Prepare(options.Criteria);
+        Matcher = CreateMatcher(options.Criteria);
         MaxDatumBytes = options.MaxDatumBytes ?? context.Options.MaxDatumBytes;
         Queue = new Mailbox<Delivery<T>>(options.QueueSize, context.Scheduler);
         (Channels, _onlineSource) = context.NewConditions(Name);
@@ -108,7 +108,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     public long Bytes => Volatile.Read(ref _bytes);
 
     /// <inheritdoc/>
-    public StreamTally Tally => new(StreamId, typeof(T), IsProducer: false, Channels.ConnectedCount, Datums, Bytes, Missed: 0);
+    public StreamTrafficCounters Counters => new(StreamId, typeof(T), IsProducer: false, Channels.ConnectedCount, Datums, Bytes, Missed: 0);
 
     /// <summary>How long at least one producer has been continuously connected, or null if none is.</summary>
     public TimeSpan? Uptime
@@ -263,7 +263,7 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         _stop.Dispose();
     }
 
-    private static CriteriaMatcher<T>? Prepare(Criteria criteria)
+    private static CriteriaMatcher<T>? CreateMatcher(Criteria criteria)
     {
         if (criteria.MatchesAll)
             return null;

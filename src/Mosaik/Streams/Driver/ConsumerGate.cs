@@ -152,7 +152,7 @@ internal sealed class ConsumerGate
             if (!_peers.TryGetValue(id, out var tracked))
                 return verdict.IsAllowed;
             tracked.IsRevoked = !verdict.IsAllowed;
-            _due.OnEvaluated(id, _context.Now, verdict.DependsOnRtt, _context.MonotonicOf(verdict.Expiration));
+            _due.OnEvaluated(id, _context.Now, verdict.DependsOnRtt, _context.ToMonotonicTime(verdict.Expiration));
             if (tracked.Entry.IsNewerThan(entry))
                 _due.Mark(id); // a newer entry arrived during the evaluation
         }

@@ -32,8 +32,8 @@ internal interface IFramedConnection
     void OnMessage(ReadOnlySpan<byte> message);
 
     /// <summary>Returns the final message, which is sent after the stream has closed and all queued messages are written.</summary>
-    /// <param name="hasWithdrawn">Whether messages that were waiting for buffer space were discarded.</param>
-    byte[] Close(bool hasWithdrawn);
+    /// <param name="hasDiscardedMessages">Whether messages that were waiting for buffer space were discarded.</param>
+    byte[] Close(bool hasDiscardedMessages);
 
     /// <summary>Called when the connection closes, with the consumer's close code if it sent one.</summary>
     void OnEnded(CloseCode? remoteCode);

@@ -4,7 +4,7 @@ namespace Mosaik.Streams.Driver;
 internal interface IConsumerWorker
 {
     /// <summary>The consumer's current counters.</summary>
-    StreamTally Tally { get; }
+    StreamTrafficCounters Counters { get; }
 
     /// <summary>Starts stopping the consumer.</summary>
     void BeginStop();

@@ -134,7 +134,7 @@ internal sealed partial class IncomingSubscription<T>
     {
         receiver.MaxPayload = _consumer.MaxDatumBytes;
         if (_consumer.Options.SkipUndecodable)
-            receiver.TooLargeSkipped = OnTooLarge;
+            receiver.OversizedMessageSkipped = OnTooLarge;
         while (true)
         {
             var payload = await receiver.ReceiveAsync(_stop.Token).ConfigureAwait(false);

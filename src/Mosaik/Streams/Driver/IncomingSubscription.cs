@@ -194,7 +194,7 @@ internal sealed partial class IncomingSubscription<T> : IAsyncDisposable
             _requestedStreamId = _consumer.StreamIdFor(Volatile.Read(ref _entry));
             var handshake = StreamHandshake.Encode(
                 _context.NetworkId, _requestedStreamId,
-                _consumer.Options.ReceiveHooks is null || _context.Options.IsPlain ? _consumer.Options.Criteria.Encoded.Span : StreamHandshake.AddressedMark);
+                _consumer.Options.ReceiveHooks is null || _context.Options.EmulatesRust ? _consumer.Options.Criteria.Encoded.Span : StreamHandshake.AddressedMark);
             await link.SendRawAsync(handshake, _stop.Token).ConfigureAwait(false);
             if (await ReadStartAsync(link).ConfigureAwait(false) is { } errorCode)
             {

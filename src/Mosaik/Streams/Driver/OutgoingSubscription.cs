@@ -179,7 +179,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             if (!IsEnding)
             {
                 if (_framed is not null)
-                    await _link.SendRawAsync(_framed.Close(_producer.HasWithdrawn), CancellationToken.None).ConfigureAwait(false);
+                    await _link.SendRawAsync(_framed.Close(_producer.HasDiscardedMessages), CancellationToken.None).ConfigureAwait(false);
 
                 // Wait until the consumer has acknowledged everything. The drain timeout interrupts this wait.
                 await _link.WaitAllAcknowledgedAsync().ConfigureAwait(false);
@@ -206,7 +206,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
         var context = _producer.Context;
         var start = StreamHandshake.Encode(
             context.NetworkId, _requestedStreamId,
-            context.Options.IsPlain ? []
+            context.Options.EmulatesRust ? []
                 : [.. Backlog.Filter == Backlog.NoFilter ? [] : CriteriaCodec.Mark, .. StreamHandshake.BackpressureMark,
                     .. StreamHandshake.ProgressReportsMark, .. _producer.LayoutBlock]);
         _preambleBytes = SharedFrame.HeaderLength + start.Length;

@@ -117,7 +117,7 @@ internal sealed partial class ProducerDriver<T>
                 node = next;
             }
 
-            HasWithdrawn |= ended.Count > 0;
+            HasDiscardedMessages |= ended.Count > 0;
         }
 
         foreach (var pending in ended)

@@ -86,7 +86,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     public override Type ElementType => typeof(T);
 
     /// <inheritdoc/>
-    public override StreamTally Tally
+    public override StreamTrafficCounters Counters
     {
         get
         {
@@ -95,7 +95,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
                 var (datums, bytes, missed) = _closedTotals;
                 foreach (var subscription in _subscriptions)
                     (datums, bytes, missed) = subscription.AddTo(datums, bytes, missed);
-                return new StreamTally(StreamId, typeof(T), IsProducer: true, Channels.ConnectedCount, datums, bytes, missed);
+                return new StreamTrafficCounters(StreamId, typeof(T), IsProducer: true, Channels.ConnectedCount, datums, bytes, missed);
             }
         }
     }
@@ -142,7 +142,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     public override async Task ServeAsync(Link link, PeerInfo peer, StreamId requestedStreamId, Criteria criteria, bool isAddressable)
     {
         CriteriaMatcher<T>? matcher = null;
-        var refusal = _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity : Prepare(criteria, out matcher);
+        var refusal = _core.ActiveCount >= _options.MaxConsumers ? CloseCode.NoCapacity : CompileFilter(criteria, out matcher);
         if (refusal is null && _gate?.Enter(peer) == false)
             refusal = CloseCode.NotAllowed;
         else if (refusal is null)
@@ -162,7 +162,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     public TimeSpan DrainTimeout => _options.DrainTimeout ?? _context.Options.DrainTimeout;
 
     /// <summary>Whether messages that were waiting for buffer space were discarded when the stream or a handle was closed.</summary>
-    public bool HasWithdrawn { get; private set; }
+    public bool HasDiscardedMessages { get; private set; }
 
     /// <summary>Whether the last handle was disposed or the network has stopped.</summary>
     public bool IsClosed => _closed;
@@ -203,7 +203,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
             _online = false;
             _onlineSource.Set(false);
             _onlineSource.Fail(ClosedException);
-            HasWithdrawn |= _sendQueue.Count > 0;
+            HasDiscardedMessages |= _sendQueue.Count > 0;
             while (_sendQueue.First is { } first)
                 waiting.Add(Withdraw(first.Value));
         }
@@ -213,12 +213,12 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     }
 
     /// <inheritdoc/>
-    public override async Task CloseAsync(Action unlist)
+    public override async Task CloseAsync(Action stopAdvertising)
     {
         try
         {
             await DrainAsync().ConfigureAwait(false);
-            unlist();
+            stopAdvertising();
         }
         finally
         {
@@ -362,7 +362,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// Compiles a consumer's filter. Returns a close code if the filter is malformed, and otherwise null. If the filter is unsupported,
     /// <paramref name="matcher"/> is null and the consumer filters the messages itself.
     /// </summary>
-    private static CloseCode? Prepare(Criteria criteria, out CriteriaMatcher<T>? matcher)
+    private static CloseCode? CompileFilter(Criteria criteria, out CriteriaMatcher<T>? matcher)
     {
         matcher = null;
         return !criteria.MatchesAll

@@ -23,7 +23,7 @@ internal abstract class ProducerDriver
     public abstract Type ElementType { get; }
 
     /// <summary>The stream's counters, including consumers that have left.</summary>
-    public abstract StreamTally Tally { get; }
+    public abstract StreamTrafficCounters Counters { get; }
 
     /// <summary>The lag of each consumer.</summary>
     public abstract IReadOnlyList<ConsumerLag> Lags { get; }
@@ -40,9 +40,9 @@ internal abstract class ProducerDriver
     public abstract void MarkClosed();
 
     /// <summary>Drains and closes every link with code 204 (GracefulShutdown). Call this once, after <see cref="MarkClosed"/>.</summary>
-    /// <param name="unlist">
+    /// <param name="stopAdvertising">
     /// Removes the stream from the node's peer entry. It is called only after the drain, because Rust consumers disconnect as soon as the
     /// stream is no longer listed.
     /// </param>
-    public abstract Task CloseAsync(Action unlist);
+    public abstract Task CloseAsync(Action stopAdvertising);
 }

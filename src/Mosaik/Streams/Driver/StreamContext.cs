@@ -66,7 +66,7 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     }
 
     /// <summary>Converts a ticket's expiration to the <see cref="ModuleContext.Now"/> clock. Returns null if it never expires.</summary>
-    public TimeSpan? MonotonicOf(Expiration expiration) => Now + expiration.Remaining(TimeProvider.GetUtcNow());
+    public TimeSpan? ToMonotonicTime(Expiration expiration) => Now + expiration.Remaining(TimeProvider.GetUtcNow());
 
     /// <summary>Links from consumers of this node to its own producers.</summary>
     public InProcessLinks InProcessLinks { get; } = new(discovery.Driver.Node.Links, discovery.Driver.Node.Id);

@@ -43,6 +43,6 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
 
 /// <summary>Identifies a stream under the format that a misconfigured or not yet upgraded producer most likely uses.</summary>
 /// <param name="Id">The stream's id under the producer's format.</param>
-/// <param name="Theirs">The name of the producer's format.</param>
-/// <param name="Ours">The name of the consumer's format.</param>
-internal sealed record FormatMismatch(StreamId Id, string Theirs, string Ours);
+/// <param name="ProducerFormat">The name of the producer's format.</param>
+/// <param name="ConsumerFormat">The name of the consumer's format.</param>
+internal sealed record FormatMismatch(StreamId Id, string ProducerFormat, string ConsumerFormat);

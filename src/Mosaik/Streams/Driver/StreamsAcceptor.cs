@@ -136,7 +136,7 @@ internal sealed class StreamsAcceptor(StreamContext context, NetworkStreams stre
         if (!StreamHandshake.TryDecode(payload.Span, out var handshake)
             || !CriteriaCodec.TryDecode(payload.Span[StreamHandshake.Size..], out criteria))
             return CloseCode.ProtocolViolation;
-        if (context.Options.IsPlain)
+        if (context.Options.EmulatesRust)
             criteria = Criteria.Default;
         if (handshake.Network != context.NetworkId)
             return CloseCode.DifferentNetwork;

@@ -21,7 +21,7 @@ internal sealed class Contention(GroupsContext context)
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(1), MaxPause = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<byte[], LinkedList<Completion>> _turns = new(KeyBytes.Comparer);
+    private readonly Dictionary<byte[], LinkedList<Completion>> _queues = new(KeyBytes.Comparer);
     private readonly List<(ReadCondition Keys, uint Conflicts, TimeSpan Until)> _starving = [];
 
     public void OnRejected(Proposal proposal, ReadCondition condition, TimeSpan roundTrip)
@@ -41,17 +41,17 @@ internal sealed class Contention(GroupsContext context)
     /// Returns a key on which a transaction should yield to other transactions, and how long to pause. Returns null if the transaction can
     /// be submitted now.
     /// </summary>
-    public (byte[] Key, TimeSpan Pause)? FindContendedKey(Proposal proposal, bool hasTurn)
+    public (byte[] Key, TimeSpan Pause)? FindContendedKey(Proposal proposal, bool isQueued)
     {
         lock (_lock)
         {
-            if (_turns.Count + _starving.Count == 0 || proposal.Conditions.Length == 0)
+            if (_queues.Count + _starving.Count == 0 || proposal.Conditions.Length == 0)
                 return null;
             var now = context.Now;
             _starving.RemoveAll(other => other.Until <= now);
             foreach (var write in proposal.Writes)
             {
-                if (!hasTurn && _turns.ContainsKey(write.SortKey))
+                if (!isQueued && _queues.ContainsKey(write.SortKey))
                     return (write.SortKey, TimeSpan.Zero);
                 if (_starving.FindLastIndex(other => other.Conflicts > proposal.Conflicts && other.Keys.Covers(write.SortKey)) is >= 0 and var at)
                     return (write.SortKey, _starving[at].Until - now);
@@ -65,32 +65,32 @@ internal sealed class Contention(GroupsContext context)
     /// Adds a transaction to a key's queue. The caller must call <see cref="Leave"/> afterwards. A transaction joins at most one queue,
     /// which rules out deadlocks.
     /// </summary>
-    public Turn Join(byte[] key)
+    public Waiter Join(byte[] key)
     {
         lock (_lock)
         {
-            if (!_turns.TryGetValue(key, out var queue))
-                _turns[key] = queue = [];
-            var place = queue.AddLast(new Completion(context.Scheduler));
+            if (!_queues.TryGetValue(key, out var queue))
+                _queues[key] = queue = [];
+            var node = queue.AddLast(new Completion(context.Scheduler));
             if (queue.Count == 1)
-                place.Value.TrySetResult();
-            return new Turn(key, place);
+                node.Value.TrySetResult();
+            return new Waiter(key, node);
         }
     }
 
-    public void Leave(Turn turn)
+    public void Leave(Waiter waiter)
     {
         lock (_lock)
         {
-            var queue = _turns[turn.Key];
-            queue.Remove(turn.Place);
+            var queue = _queues[waiter.Key];
+            queue.Remove(waiter.Node);
             if (queue.First is { } next)
                 next.Value.TrySetResult();
             else
-                _turns.Remove(turn.Key);
+                _queues.Remove(waiter.Key);
         }
     }
 
     /// <summary>A transaction's entry in a key's queue. Its completion is signaled when the entry reaches the front.</summary>
-    internal sealed record Turn(byte[] Key, LinkedListNode<Completion> Place);
+    internal sealed record Waiter(byte[] Key, LinkedListNode<Completion> Node);
 }

@@ -23,10 +23,10 @@ internal sealed class TableDriver
     private readonly CollectionInstance _instance;
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
-    private readonly UpkeepCore _upkeep = new();
+    private readonly UpkeepCore _expiration = new();
     private readonly Action<long> _countExpired;
     private TableCore _core;
-    private CancellationTokenSource _discarded = new();
+    private CancellationTokenSource _historyDiscarded = new();
     private bool _wasSuspended;
     private volatile bool _isSweeping;
 
@@ -60,7 +60,7 @@ internal sealed class TableDriver
     /// A token that is canceled when the table's history is discarded and replaced. Revisions that were read earlier are then invalid,
     /// because the new history may use the same revisions for different values.
     /// </summary>
-    public CancellationToken Discarded => Volatile.Read(ref _discarded).Token;
+    public CancellationToken HistoryDiscarded => Volatile.Read(ref _historyDiscarded).Token;
 
     /// <summary>Completes after the group has stopped.</summary>
     public Task Completion => Writer.Completion;
@@ -86,11 +86,11 @@ internal sealed class TableDriver
             if (_core.Time < time)
             {
                 TablesLog.TimeRewound(_logger, _instance.StoreId, DateTimeOffset.FromUnixTimeMilliseconds(time), context.Time);
-                _upkeep.Ttls.OnRewound(_core, _context.Now);
+                _expiration.Ttls.OnRewound(_core, _context.Now);
                 Writer.Wake();
             }
 
-            _upkeep.Ttls.Prune(_core);
+            _expiration.Ttls.Prune(_core);
             if (_core.Revision != revision)
                 _instance.Publish(_core.Freeze());
             if (_core.ExpiredRows != expired)
@@ -110,9 +110,9 @@ internal sealed class TableDriver
             core.Load(snapshot);
         _instance.Publish(core.Freeze());
         lock (_lock)
-            (_core, _upkeep.Ttls) = (core, new());
+            (_core, _expiration.Ttls) = (core, new());
         if (snapshot is null)
-            Interlocked.Exchange(ref _discarded, new()).Cancel();
+            Interlocked.Exchange(ref _historyDiscarded, new()).Cancel();
         Writer.Wake();
     }
 
@@ -145,7 +145,7 @@ internal sealed class TableDriver
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException or ObjectDisposedException)
         {
-            TablesLog.UpkeepFailed(_logger, _instance.StoreId, error.Message);
+            TablesLog.ExpirationFailed(_logger, _instance.StoreId, error.Message);
         }
 
         bool OwnsRows() => Read(core => core.Leases.ContainsKey(Session));
@@ -155,7 +155,7 @@ internal sealed class TableDriver
     /// Checks whether this process needs a lease and, on the leader, starts expiring overdue rows and leases. Returns the time at which to
     /// call it again. Runs on the <see cref="TableWriter"/> loop.
     /// </summary>
-    public TimeSpan RunUpkeep(out bool needsLease)
+    public TimeSpan RunExpiration(out bool needsLease)
     {
         var status = _instance.Group.When.Status.Current;
         lock (_lock)
@@ -170,11 +170,11 @@ internal sealed class TableDriver
             // A sealed table accepts no command. A migration counts the rows that it has copied, so none may expire before it is complete.
             if (status.Core.IsSealed || _instance.Gate is { IsOpen: false, IsCopied: false })
             {
-                _upkeep.Pause();
+                _expiration.Pause();
                 return _context.Now + TimeSpan.FromSeconds(1);
             }
 
-            var command = _upkeep.TakeCommand(_core, status.Core.Term.Value, _instance.Group.Time.NextStamp, _context.Now, out var next);
+            var command = _expiration.TakeCommand(_core, status.Core.Term.Value, _instance.Group.Time.NextStamp, _context.Now, out var next);
             if (command is not null)
                 _ = SweepAsync(command, status.Core.Term); // not awaited, so that a mass expiration does not delay writes
             return next;
@@ -185,7 +185,7 @@ internal sealed class TableDriver
     {
         CopiedValues = CopiedValues,
         Rejected = (proposal, condition) => Contention.OnRejected(proposal, condition, Writer.RoundTrip),
-        Scheduled = (revision, isRelative) => _upkeep.Ttls.OnScheduled(revision, isRelative, _core.Time, _context.Now),
+        Scheduled = (revision, isRelative) => _expiration.Ttls.OnScheduled(revision, isRelative, _core.Time, _context.Now),
     };
 
     private async Task SweepAsync(TableCommand command, Term term)
@@ -198,7 +198,7 @@ internal sealed class TableDriver
         catch (Exception error) when (error is MosaikException or ObjectDisposedException)
         {
             // Do not retry the command. Whichever node leads next decides again what to expire.
-            TablesLog.UpkeepFailed(_logger, _instance.StoreId, error.Message);
+            TablesLog.ExpirationFailed(_logger, _instance.StoreId, error.Message);
             await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(FailurePause).ConfigureAwait(false);
         }
 

@@ -47,7 +47,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     /// <summary>Submits a transaction. Returns null if it was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
     /// <remarks>
-    /// The caller must obtain <paramref name="discarded"/> from <see cref="TableDriver.Discarded"/> before the transaction reads any row.
+    /// The caller must obtain <paramref name="discarded"/> from <see cref="TableDriver.HistoryDiscarded"/> before the transaction reads any row.
     /// </remarks>
     public ValueTask<ulong?> SubmitAsync(Proposal proposal, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
     {
@@ -67,7 +67,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     protected override TimeSpan Advance()
     {
-        var next = driver.RunUpkeep(out _needsLease);
+        var next = driver.RunExpiration(out _needsLease);
         lock (Gate)
         {
             Calls.Postpone(Group.Loop.TimeoutsStartAt);
@@ -77,7 +77,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
     protected override async ValueTask SendAsync()
     {
-        var (start, number) = (Context.Now, driver.Read(core => core.Sessions.Stamp(driver.Session, _number.Number + 1)));
+        var (start, number) = (Context.Now, driver.Read(core => core.Sessions.CreateCommandNumber(driver.Session, _number.Number + 1)));
         Call? clear = null;
         lock (Gate)
         {

@@ -10,8 +10,8 @@ internal static partial class TablesLog
         + "The rows that nobody has changed since are being restored. Check for network partitions and long pauses.")]
     public static partial void LeaseExpired(ILogger logger, StoreId store);
 
-    [LoggerMessage(5601, LogLevel.Debug, "Table {Store:N}: rows could not be expired now, so a leader will expire them later: {Reason}")]
-    public static partial void UpkeepFailed(ILogger logger, StoreId store, string reason);
+    [LoggerMessage(5601, LogLevel.Debug, "Table {Store:N}: rows could not be expired now, so a leader will expire them later: {Reason}", EventName = "UpkeepFailed")]
+    public static partial void ExpirationFailed(ILogger logger, StoreId store, string reason);
 
     [LoggerMessage(5400, LogLevel.Warning,
         "Table {Store:N}: the agreed time was set back from {From:O} to {To:O}, to follow the clocks of a quorum. Rows may have expired early before that.")]

@@ -25,16 +25,16 @@ internal sealed partial class TableCore
     /// Loads a snapshot into this instance, which must be new. Chunks are dequeued as they are read, so that their memory can be freed.
     /// </summary>
     /// <exception cref="InvalidDataException">The snapshot is malformed.</exception>
-    public void Load(Queue<ReadOnlyMemory<byte>> pieces)
+    public void Load(Queue<ReadOnlyMemory<byte>> chunks)
     {
         try
         {
-            for (var read = LoadSessions(pieces); read > 0; read--)
-                pieces.Dequeue();
-            var header = PostcardSerializer.Default.Decode<SavedTable>(pieces.TryDequeue(out var first) ? first.Span : [], PostcardForm.Canonical);
+            for (var read = LoadSessions(chunks); read > 0; read--)
+                chunks.Dequeue();
+            var header = PostcardSerializer.Default.Decode<SavedTable>(chunks.TryDequeue(out var first) ? first.Span : [], PostcardForm.Canonical);
             (Revision, _horizon, Time, _epochs) = (header.Revision, header.Horizon, header.Time, [.. header.Epochs]);
-            foreach (var row in Enumerable.Range(0, pieces.Count)
-                .SelectMany(_ => PostcardSerializer.Default.Decode<SavedRows>(pieces.Dequeue().Span, PostcardForm.Canonical).Rows))
+            foreach (var row in Enumerable.Range(0, chunks.Count)
+                .SelectMany(_ => PostcardSerializer.Default.Decode<SavedRows>(chunks.Dequeue().Span, PostcardForm.Canonical).Rows))
             {
                 Require(row.Kind != TableChangeKind.Reset && row.Revision > 0 && row.Revision <= Revision
                     && new RowWrite(WriteKind.Set, row.SortKey, row.Content, LifetimeKind.Until, row.ExpiresAt).IsValid());
@@ -57,14 +57,15 @@ internal sealed partial class TableCore
     /// </summary>
     public void Unload()
     {
-        foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _tombstonesByAge])
+        foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _suspended, _tombstonesByAge])
             index.Tree.Clear();
         _tombstones.Clear();
+        _tombstoneBytes = 0;
     }
 
     // Not inlined, because the temporary list would otherwise stay in the caller's stack frame and keep all chunks alive.
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private int LoadSessions(Queue<ReadOnlyMemory<byte>> pieces) => Sessions.Load([.. pieces]);
+    private int LoadSessions(Queue<ReadOnlyMemory<byte>> chunks) => Sessions.Load([.. chunks]);
 
     private static void Require(bool isValid)
     {

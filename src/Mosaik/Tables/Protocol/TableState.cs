@@ -29,7 +29,7 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     /// Compares by reference, because every published table state contains a change. Comparing the rows would miss a change that only added
     /// a tombstone.
     /// </summary>
-    public override bool HasItemsOf(CollectionState other) => ReferenceEquals(this, other);
+    public override bool HasSameItemsAs(CollectionState other) => ReferenceEquals(this, other);
 
     /// <summary>
     /// Returns the latest change of each key after a checkpoint, in revision order. A null row signals a reset: the reader must discard its

@@ -18,11 +18,11 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
 
     private readonly string _key = Guid.NewGuid().ToString();
 
-    public static TheoryData<string> Timeless => ["model", "model, blocking", "three", "three, blocking", "three, buffers", "three, blocking buffers"];
+    public static TheoryData<string> RealClockCaches => ["model", "model, blocking", "three", "three, blocking", "three, buffers", "three, blocking buffers"];
 
-    public static TheoryData<string> Timed => ["model", "one", "one, blocking", "one, buffers"];
+    public static TheoryData<string> FakeClockCaches => ["model", "one", "one, blocking", "one, buffers"];
 
-    [Theory, MemberData(nameof(Timeless))]
+    [Theory, MemberData(nameof(RealClockCaches))]
     public async Task A_value_is_read_replaced_and_removed(string subject)
     {
         var cache = servers.Open(subject);
@@ -39,8 +39,8 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
         Assert.Null(await cache.GetAsync(_key));
     }
 
-    [Theory, MemberData(nameof(Timeless))]
-    public async Task Keys_are_compared_letter_by_letter(string subject)
+    [Theory, MemberData(nameof(RealClockCaches))]
+    public async Task Keys_are_compared_ordinally(string subject)
     {
         var cache = servers.Open(subject);
         string[] keys = [_key + "a", _key + "A", _key + "a ", _key + "ä\0🙂", _key + new string('x', 2000), ""];
@@ -63,8 +63,8 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => cache.SetAsync(_key, [], new() { SlidingExpiration = TimeSpan.Zero }));
     }
 
-    [Theory, MemberData(nameof(Timed))]
-    public async Task An_entry_ends_at_the_earlier_of_its_two_ends_however_soon(string subject)
+    [Theory, MemberData(nameof(FakeClockCaches))]
+    public async Task An_entry_expires_at_the_earlier_of_its_two_absolute_expirations(string subject)
     {
         var (cache, soon) = (servers.Open(subject), TimeSpan.FromMilliseconds(250));
         Func<DateTimeOffset, DistributedCacheEntryOptions>[] ways =
@@ -82,8 +82,8 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
         }
     }
 
-    [Theory, MemberData(nameof(Timed))]
-    public async Task A_write_replaces_the_lifetime_too_even_by_one_that_is_over(string subject)
+    [Theory, MemberData(nameof(FakeClockCaches))]
+    public async Task A_write_replaces_the_expiration_even_with_a_time_in_the_past(string subject)
     {
         var cache = servers.Open(subject);
         await cache.SetAsync(_key, [1], new() { SlidingExpiration = Second, AbsoluteExpirationRelativeToNow = Second });
@@ -95,7 +95,7 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
         Assert.Null(await cache.GetAsync(_key));
     }
 
-    [Theory, MemberData(nameof(Timed))]
+    [Theory, MemberData(nameof(FakeClockCaches))]
     public async Task Reading_and_refreshing_keep_a_sliding_entry_but_do_not_revive_it(string subject)
     {
         var cache = servers.Open(subject);
@@ -112,8 +112,8 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
         Assert.Null(await cache.GetAsync(_key));
     }
 
-    [Theory, MemberData(nameof(Timed))]
-    public async Task Sliding_does_not_pass_the_end(string subject)
+    [Theory, MemberData(nameof(FakeClockCaches))]
+    public async Task Sliding_expiration_does_not_extend_the_absolute_expiration(string subject)
     {
         var cache = servers.Open(subject);
         await cache.SetAsync(_key, [1], new() { SlidingExpiration = Second, AbsoluteExpirationRelativeToNow = 3 * Second });
@@ -131,7 +131,7 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
     /// <summary>The caches under test: the model, one server, and three servers.</summary>
     public sealed class Servers : IAsyncLifetime, ISystemClock
     {
-        private readonly Farm _three = new(static b => b.Services.AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Patience }));
+        private readonly Farm _three = new(static b => b.Services.AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Timeout }));
         private readonly Microsoft.Extensions.Hosting.IHost _one;
         private readonly MemoryDistributedCache _model;
 
@@ -149,13 +149,13 @@ public sealed class DistributedCacheConformanceTests(DistributedCacheConformance
         {
             await _one.StartAsync();
             await _three.StartAsync();
-            await SessionTests.MeetAsync(_three);
+            await SessionTests.WaitForCacheMembersAsync(_three);
         }
 
         public async ValueTask DisposeAsync()
         {
             _one.Services.GetRequiredService<Network>().Abort();
-            await Hosts.EndAsync(_one);
+            await Hosts.StopAsync(_one);
             await _three.DisposeAsync();
         }
 

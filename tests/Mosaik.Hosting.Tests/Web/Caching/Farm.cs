@@ -24,10 +24,10 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
     public string[] Settings { get; init; } = [];
 
     /// <summary>The log messages of all replicas.</summary>
-    public Lines Lines { get; } = new();
+    public CapturedLog Lines { get; } = new();
 
     /// <summary>An HTTP client that sends its cookies to all replicas, like a browser behind a load balancer.</summary>
-    public HttpClient Browser { get; } = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Patience };
+    public HttpClient Browser { get; } = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = BusyMachine.Timeout };
 
     public T Service<T>(int replica)
         where T : notnull => App(replica).Services.GetRequiredService<T>();
@@ -61,7 +61,7 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
             .Select(static s => KeyValuePair.Create("Mosaik:" + s[0], (string?)s[1])));
         builder.Services.AddRouting();
         add(builder);
-        builder.Services.AddMosaik("farm", options => Hosts.Curt(options) with { SocketFactory = _ => socket });
+        builder.Services.AddMosaik("farm", options => Hosts.FastShutdown(options) with { SocketFactory = _ => socket });
         var app = _apps[replica] = builder.Build();
         map?.Invoke(app);
         await Task.Factory.StartNew(() => app.StartAsync(), default, TaskCreationOptions.LongRunning, TaskScheduler.Default).Unwrap();
@@ -80,7 +80,7 @@ internal sealed class Farm(Action<WebApplicationBuilder> add, Action<WebApplicat
         (_apps[replica], _sockets[replica]) = (null, NewSocket());
     }
 
-    public void Cut(int replica, bool isCut) => _sockets[replica].IsCut = isCut;
+    public void SetIsolated(int replica, bool isIsolated) => _sockets[replica].IsCut = isIsolated;
 
     public async ValueTask DisposeAsync()
     {

@@ -37,7 +37,7 @@ public sealed partial class HybridCacheTests
         await BusyMachine.UntilAsync(() => level.Get("k") is not null);
         level.Holds = static (_, _) => false;
         await cache.RemoveByTagAsync("of k");
-        level.GoesOn.SetResult();
+        level.Release.SetResult();
         await setting;
         Assert.Null(await ReadOnNewServerAsync(level, "k"));
     }
@@ -49,9 +49,9 @@ public sealed partial class HybridCacheTests
         await using var farm = await StartAsync(level);
         var caches = farm.All<HybridCache>();
         var late = isOfFactory ? ReadAsync(caches[0], "k", "late") : caches[0].SetAsync("k", "late").AsTask();
-        await level.HasBegun.Task.WaitAsync(BusyMachine.Patience);
+        await level.HasBegun.Task.WaitAsync(BusyMachine.Timeout);
         await caches[isOfFactory ? 0 : 1].SetAsync("k", "set");
-        level.GoesOn.SetResult();
+        level.Release.SetResult();
         await Task.WhenAll(late, level.HasWritten.Task);
         await BusyMachine.UntilAsync(() => level.Get("k").AsSpan().EndsWith("set"u8));
         Assert.Equal(("set", "set"), (await ReadAsync(caches[2], "k", "none"), await ReadOnNewServerAsync(level, "k")));
@@ -139,7 +139,7 @@ public sealed partial class HybridCacheTests
         var scheduler = new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler;
         Assert.True(await Task.Factory.StartNew(Block, default, default, scheduler));
 
-        bool Block() => ((IAsyncResult)ReadAsync(farm.Service<HybridCache>(0), "k", "value")).AsyncWaitHandle.WaitOne(BusyMachine.Patience);
+        bool Block() => ((IAsyncResult)ReadAsync(farm.Service<HybridCache>(0), "k", "value")).AsyncWaitHandle.WaitOne(BusyMachine.Timeout);
     }
 
     [Theory, InlineData(false), InlineData(true)]
@@ -147,17 +147,17 @@ public sealed partial class HybridCacheTests
     {
         // The settings describe a reachable node, but its socket is on the loopback interface.
         using var socket = new SwitchedSocket(new IPEndPoint(IPAddress.Loopback, 0));
-        var log = new Lines();
+        var log = new CapturedLog();
         using var host = Hosts.Build(
             services => services.AddSingleton<ILoggerProvider>(log)
-                .AddMosaik("shop", options => Hosts.Curt(options) with { SocketFactory = _ => socket, Key = hasKey ? Hosts.GroupKey : null })
+                .AddMosaik("shop", options => Hosts.FastShutdown(options) with { SocketFactory = _ => socket, Key = hasKey ? Hosts.GroupKey : null })
                 .Services.AddHybridCache().AddMosaik(),
             "Listen=0.0.0.0:0");
         var cache = host.Services.GetRequiredService<HybridCache>();
         await using var values = Values(host.Services.GetRequiredService<Network>());
         await cache.SetAsync("k", "secret");
         Assert.Equal((hasKey ? 1 : 0, "secret"), (values.Count, await ReadAsync(cache, "k", "loaded")));
-        Assert.Equal(!hasKey, log.Alarms.Any(static line => line.Contains("does not send the values")));
+        Assert.Equal(!hasKey, log.Warnings.Any(static line => line.Contains("does not send the values")));
     }
 
     [Fact]
@@ -167,7 +167,7 @@ public sealed partial class HybridCacheTests
         await using var farm = await StartAsync(
             services => services.AddKeyedSingleton<IDistributedCache>("store", level).AddKeyedHybridCache("local").Services
                 .AddKeyedHybridCache("x", "options of x", static options => options.DistributedCacheServiceKey = "store").AddMosaik(),
-            isPatient: true);
+            hasLongTimeouts: true);
         var keyed = Array.ConvertAll(farm.All<IServiceProvider>(), static services => services.GetRequiredKeyedService<HybridCache>("x"));
         await Task.WhenAll(ReadAsync(keyed[1], "k", "old"), ReadAsync(farm.Service<HybridCache>(1), "unkeyed", "old"));
         await keyed[0].RemoveByTagAsync("*");
@@ -185,7 +185,7 @@ public sealed partial class HybridCacheTests
         var (level, large) = (new HeldCache { Holds = static (_, _) => false }, new string('x', 200));
         await using var farm = await StartAsync(
             services => services.AddSingleton<IDistributedCache>(level).Configure<HybridCacheOptions>(static options => options.MaximumPayloadBytes = 100),
-            isPatient: true);
+            hasLongTimeouts: true);
         await farm.Service<HybridCache>(0).SetAsync("k", "small");
         await farm.Service<HybridCache>(0).SetAsync("k", large);
         Assert.Equal((large, null), (await ReadAsync(farm.Service<HybridCache>(1), "k", "loaded"), level.Get("k")));
@@ -194,10 +194,10 @@ public sealed partial class HybridCacheTests
     [Fact]
     public void An_ambiguous_call_replaces_both_caches_with_a_warning()
     {
-        var log = new Lines();
-        using var host = Hosts.Build(s => s.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.Curt).Services.AddHybridCache().Services.AddKeyedHybridCache("x").AddMosaik());
+        var log = new CapturedLog();
+        using var host = Hosts.Build(s => s.AddSingleton<ILoggerProvider>(log).AddMosaik("shop", Hosts.FastShutdown).Services.AddHybridCache().Services.AddKeyedHybridCache("x").AddMosaik());
         Assert.All([null, "x"], (string? key) => Assert.IsType<MosaikHybridCache>(host.Services.GetRequiredKeyedService<HybridCache>(key)));
-        Assert.Contains(log.Alarms, static line => line.Contains("replaced both"));
+        Assert.Contains(log.Warnings, static line => line.Contains("replaced both"));
         Assert.Throws<InvalidOperationException>(static () => new ServiceCollection().AddHybridCache().AddMosaik().AddMosaik());
     }
 

@@ -53,7 +53,7 @@ public sealed partial class HybridCacheTests
     public async Task Three_servers_are_never_stale_and_load_more_than_Microsofts_only_after_an_invalidation(bool hasSecondLevel)
     {
         var (clock, staleOfTheirs) = (new StepClock(), 0);
-        await using var farm = await StartAsync(SetupOf(clock, hasSecondLevel), isPatient: true);
+        await using var farm = await StartAsync(SetupOf(clock, hasSecondLevel), hasLongTimeouts: true);
         var setup = SetupOf(clock, hasSecondLevel);
         await using ServiceProvider first = ReferenceOf(setup), second = ReferenceOf(setup), third = ReferenceOf(setup);
         ServiceProvider[] references = [first, second, third];

@@ -21,29 +21,29 @@ public sealed partial class HybridCacheTests
             Assert.Equal(value, await ReadAsync(cache, "removed at start", value));
             Assert.Equal(value, await ReadAsync(cache, "removed at end", value));
             await cache.RemoveByTagAsync("of removed at end");
-            await Hosts.EndAsync(host);
+            await Hosts.StopAsync(host);
         }
     }
 
     [Theory, InlineData(false), InlineData(true)]
-    public async Task A_removal_by_a_peer_between_two_providers_is_not_missed(bool meetsFirst)
+    public async Task A_removal_by_a_peer_between_two_providers_is_not_missed(bool connectsFirst)
     {
         using var memory = new MemoryCache(new MemoryCacheOptions());
         using var peer = await StartOneAsync();
         var (host, cache) = await StartOnAsync(memory);
         await ReadAsync(cache, "k", "old");
-        if (meetsFirst)
-            await MeetAsync();
-        await Hosts.EndAsync(host);
+        if (connectsFirst)
+            await ConnectAsync();
+        await Hosts.StopAsync(host);
         await peer.Services.GetRequiredService<HybridCache>().RemoveAsync("k");
 
         (host, cache) = await StartOnAsync(memory);
-        if (!meetsFirst)
-            await MeetAsync();
+        if (!connectsFirst)
+            await ConnectAsync();
         Assert.Equal("new", await ReadAsync(cache, "k", "new"));
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
 
-        async Task MeetAsync()
+        async Task ConnectAsync()
         {
             var node = host.Services.GetRequiredService<Network>();
             await peer.Services.GetRequiredService<Network>().Discovery.DialAsync([node.Local.Address]);
@@ -58,11 +58,11 @@ public sealed partial class HybridCacheTests
         using var silent = new SwitchedSocket(new(System.Net.IPAddress.Loopback, 0));
         var (host, cache) = await StartOnAsync(memory);
         await ReadAsync(cache, "k", "old");
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
 
         (host, cache) = await StartOnAsync(memory, $"Peers:0={SecretKey.FromText("silent").PeerId}@{silent.LocalEndPoint}");
         Assert.Equal("new", await ReadAsync(cache, "k", "new"));
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Theory, InlineData("running"), InlineData("disposed")]
@@ -72,18 +72,18 @@ public sealed partial class HybridCacheTests
         var previous = await StartOnAsync(memory);
         await ReadAsync(previous.Cache, "k", "old");
         if (state == "disposed")
-            await Hosts.EndAsync(previous.Host);
+            await Hosts.StopAsync(previous.Host);
 
         var (host, cache) = await StartOnAsync(memory);
         await previous.Cache.RemoveByTagAsync("of k");
         Assert.Equal(("new", "new"), (await ReadAsync(cache, "k", "new"), await ReadAsync(cache, "k", "newer")));
         previous.Host.Dispose();
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     private static async Task<(IHost Host, HybridCache Cache)> StartOnAsync(IMemoryCache memory, params string[] settings)
     {
-        var host = Hosts.Build(services => services.AddSingleton(memory).AddMosaik("shop", Hosts.Curt).Services.AddHybridCache().AddMosaik(), settings);
+        var host = Hosts.Build(services => services.AddSingleton(memory).AddMosaik("shop", Hosts.FastShutdown).Services.AddHybridCache().AddMosaik(), settings);
         await host.StartAsync();
         return (host, host.Services.GetRequiredService<HybridCache>());
     }

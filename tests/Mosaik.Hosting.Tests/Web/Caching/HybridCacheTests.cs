@@ -15,7 +15,7 @@ namespace Mosaik.Hosting.Tests.Web.Caching;
 public sealed partial class HybridCacheTests
 {
     [Theory, InlineData(false), InlineData(true)]
-    public async Task What_one_server_changes_all_forget_and_nothing_else(bool hasSecondLevel)
+    public async Task A_change_on_one_server_invalidates_only_the_affected_entries_on_all_servers(bool hasSecondLevel)
     {
         await using var farm = await StartAsync(hasSecondLevel);
         var caches = farm.All<HybridCache>();
@@ -69,36 +69,36 @@ public sealed partial class HybridCacheTests
     }
 
     [Theory, InlineData(null), InlineData("a key")]
-    public async Task A_write_to_the_second_level_that_a_removal_has_overtaken_is_taken_back(string? serviceKey)
+    public async Task An_L2_write_that_a_removal_has_overtaken_is_undone(string? serviceKey)
     {
         var level = new HeldCache { Holds = static (key, _) => key == "k" };
-        using var host = Hosts.Build(s => s.AddKeyedSingleton<IDistributedCache>(serviceKey, level).AddMosaik("shop", Hosts.Curt)
+        using var host = Hosts.Build(s => s.AddKeyedSingleton<IDistributedCache>(serviceKey, level).AddMosaik("shop", Hosts.FastShutdown)
             .Services.AddHybridCache(options => options.DistributedCacheServiceKey = serviceKey).AddMosaik());
         await host.StartAsync();
         var cache = host.Services.GetRequiredService<HybridCache>();
         await ReadAsync(cache, "k", "old");
-        await level.HasBegun.Task.WaitAsync(BusyMachine.Patience);
+        await level.HasBegun.Task.WaitAsync(BusyMachine.Timeout);
         await cache.RemoveAsync("k");
-        level.GoesOn.SetResult();
-        await level.HasWritten.Task.WaitAsync(BusyMachine.Patience);
+        level.Release.SetResult();
+        await level.HasWritten.Task.WaitAsync(BusyMachine.Timeout);
         await BusyMachine.UntilAsync(() => level.Get("k") is null);
         Assert.Equal("new", await ReadAsync(cache, "k", "new"));
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Fact]
-    public async Task A_late_write_that_servers_have_read_before_it_was_taken_back_is_forgotten()
+    public async Task A_late_write_that_servers_read_before_it_was_undone_is_invalidated()
     {
         var level = new HeldCache { Holds = static (key, _) => key == "k" };
         await using var farm = await StartAsync(level);
         var caches = farm.All<HybridCache>();
         await ReadAsync(caches[1], "k", "old");
-        await level.HasBegun.Task.WaitAsync(BusyMachine.Patience);
+        await level.HasBegun.Task.WaitAsync(BusyMachine.Timeout);
         await caches[0].RemoveAsync("k");
         var reading = level.BeforeNextRemoval(() => Task.WhenAll(caches.Select(static cache => ReadAsync(cache, "k", "new"))));
-        level.GoesOn.SetResult();
+        level.Release.SetResult();
 
-        Assert.Equal(["old", "old", "old"], await reading.WaitAsync(BusyMachine.Patience));
+        Assert.Equal(["old", "old", "old"], await reading.WaitAsync(BusyMachine.Timeout));
         foreach (var cache in caches)
             await BusyMachine.UntilAsync(async () => await ReadAsync(cache, "k", "new") == "new");
     }
@@ -107,15 +107,15 @@ public sealed partial class HybridCacheTests
     public async Task What_is_read_from_the_second_level_during_its_removal_is_not_kept()
     {
         var level = new HeldCache();
-        level.GoesOn.SetResult();
-        using var host = Hosts.Build(s => s.AddSingleton<IDistributedCache>(level).AddMosaik("shop", Hosts.Curt).Services.AddHybridCache().AddMosaik());
+        level.Release.SetResult();
+        using var host = Hosts.Build(s => s.AddSingleton<IDistributedCache>(level).AddMosaik("shop", Hosts.FastShutdown).Services.AddHybridCache().AddMosaik());
         await host.StartAsync();
         var cache = host.Services.GetRequiredService<HybridCache>();
         await cache.SetAsync("k", "old", tags: ["of k"]);
         var reading = level.BeforeNextRemoval(() => ReadAsync(cache, "k", "new"));
         await cache.RemoveAsync("k");
         Assert.Equal(("old", "new"), (await reading, await ReadAsync(cache, "k", "new")));
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Fact]
@@ -127,13 +127,13 @@ public sealed partial class HybridCacheTests
         var stalled = caches[0].RemoveByTagAsync("of tagged").AsTask();
         await caches[0].RemoveAsync("removed");
         Assert.Equal(("new", "new", false), (await ReadAsync(caches[1], "tagged", "new"), await ReadAsync(caches[1], "removed", "new"), stalled.IsCompleted));
-        await farm.StopAsync(1).WaitAsync(BusyMachine.Patience);
+        await farm.StopAsync(1).WaitAsync(BusyMachine.Timeout);
     }
 
     [Fact]
     public async Task A_server_that_leaves_or_is_killed_invalidates_nothing()
     {
-        await using var farm = await StartAsync(hasSecondLevel: false, isPatient: false);
+        await using var farm = await StartAsync(hasSecondLevel: false, hasLongTimeouts: false);
         var cache = farm.Service<HybridCache>(0);
         await ReadAsync(cache, "k", "old");
         await farm.StopAsync(1);
@@ -147,29 +147,29 @@ public sealed partial class HybridCacheTests
     public async Task The_second_level_outlives_all_servers_and_removals_reach_both_implementations()
     {
         var level = new HeldCache();
-        level.GoesOn.SetResult();
+        level.Release.SetResult();
         using (var first = await StartOneAsync(level))
         {
             var cache = first.Services.GetRequiredService<HybridCache>();
             foreach (var key in new[] { "kept", "tag removed here", "tag removed there", "key removed there" })
                 await cache.SetAsync(key, "old", tags: [$"of {key}"]);
             foreach (var key in new[] { "their tag", "their key", "theirs" })
-                await Stock().SetAsync(key, "old", tags: [$"of {key}"]);
+                await MicrosoftCache().SetAsync(key, "old", tags: [$"of {key}"]);
             await cache.RemoveByTagAsync(["of tag removed here", "of their tag"]);
             await cache.RemoveAsync("their key");
-            await Hosts.EndAsync(first);
+            await Hosts.StopAsync(first);
         }
 
-        await Stock().RemoveByTagAsync("of tag removed there");
-        await Stock().RemoveAsync("key removed there");
-        Assert.Equal(("new", "new"), (await ReadAsync(Stock(), "their tag", "new"), await ReadAsync(Stock(), "their key", "new")));
+        await MicrosoftCache().RemoveByTagAsync("of tag removed there");
+        await MicrosoftCache().RemoveAsync("key removed there");
+        Assert.Equal(("new", "new"), (await ReadAsync(MicrosoftCache(), "their tag", "new"), await ReadAsync(MicrosoftCache(), "their key", "new")));
         using var second = await StartOneAsync(level);
         foreach (var key in new[] { "kept", "tag removed here", "tag removed there", "key removed there", "theirs" })
             Assert.Equal(key == "kept" ? "old" : "new", await second.Services.GetRequiredService<HybridCache>().GetOrCreateAsync(key, static _ => new ValueTask<string>("new")));
-        await Hosts.EndAsync(second);
+        await Hosts.StopAsync(second);
 
         // The first releases used .NET's implementation for the L2 cache.
-        HybridCache Stock() => new ServiceCollection().AddSingleton<IDistributedCache>(level).AddHybridCache().Services.BuildServiceProvider().GetRequiredService<HybridCache>();
+        HybridCache MicrosoftCache() => new ServiceCollection().AddSingleton<IDistributedCache>(level).AddHybridCache().Services.BuildServiceProvider().GetRequiredService<HybridCache>();
     }
 
     [Fact]
@@ -180,7 +180,7 @@ public sealed partial class HybridCacheTests
         await farm.LaunchAsync(0);
         await farm.LaunchAsync(1);
         await using var legacy = farm.Service<Network>(1).Streams.Broadcast<string>("hybrid-cache/1/default", new BroadcastOptions { Format = DatumFormat.Postcard });
-        await legacy.WaitForListenersAsync(1).AsTask().WaitAsync(BusyMachine.Patience);
+        await legacy.WaitForListenersAsync(1).AsTask().WaitAsync(BusyMachine.Timeout);
         var cache = farm.Service<HybridCache>(0);
         foreach (var (key, message) in new[] { ("a", "ka"), ("b", "rb"), ("c", "tof c"), ("d", "t*") })
         {
@@ -192,7 +192,7 @@ public sealed partial class HybridCacheTests
         await cache.RemoveAsync("a");
         await cache.SetAsync("b", "given");
         await cache.RemoveByTagAsync("c");
-        Assert.Equal(["ka", "rb", "tc"], await legacy.Take(3).Select(static m => m.Datum).ToArrayAsync().AsTask().WaitAsync(BusyMachine.Patience));
+        Assert.Equal(["ka", "rb", "tc"], await legacy.Take(3).Select(static m => m.Datum).ToArrayAsync().AsTask().WaitAsync(BusyMachine.Timeout));
     }
 
     [Fact]
@@ -218,7 +218,7 @@ public sealed partial class HybridCacheTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => only);
         Assert.True(token.IsCancellationRequested);
         await Assert.ThrowsAsync<InvalidDataException>(() => cache.GetOrCreateAsync<List<int>>("other", static _ => throw new InvalidDataException()).AsTask());
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
 
         Task<List<int>> LoadAsync(string key, CancellationToken caller) => cache.GetOrCreateAsync(
             key,
@@ -241,19 +241,19 @@ public sealed partial class HybridCacheTests
     public async Task Flags_select_the_levels(HybridCacheEntryFlags written, HybridCacheEntryFlags read, string? expected)
     {
         var level = new HeldCache();
-        level.GoesOn.SetResult();
+        level.Release.SetResult();
         using var host = await StartOneAsync(level);
         var cache = host.Services.GetRequiredService<HybridCache>();
         await cache.SetAsync("k", "old", new() { Flags = written });
         Assert.Equal(expected, await cache.GetOrCreateAsync("k", static _ => new ValueTask<string>("new"), new() { Flags = read }));
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Fact]
     public async Task Serializers_immutable_types_nulls_and_expiration_apply()
     {
         var (level, serializer) = (new HeldCache(), new TokenSerializer());
-        level.GoesOn.SetResult();
+        level.Release.SetResult();
         using var host = await StartOneAsync(level, builder => builder.AddSerializer<Token>(serializer));
         var (cache, token) = (host.Services.GetRequiredService<HybridCache>(), new Token(7));
         var fromSecondLevel = new HybridCacheEntryOptions { Flags = HybridCacheEntryFlags.DisableLocalCacheRead };
@@ -265,7 +265,7 @@ public sealed partial class HybridCacheTests
         Assert.Null(await cache.GetOrCreateAsync("null", static _ => new ValueTask<string?>("new"), fromSecondLevel));
         await cache.SetAsync("brief", "old", new() { Expiration = TimeSpan.FromMilliseconds(50) });
         await BusyMachine.UntilAsync(async () => await ReadAsync(cache, "brief", "new") == "new");
-        await Hosts.EndAsync(host);
+        await Hosts.StopAsync(host);
     }
 
     [Fact]
@@ -297,7 +297,7 @@ public sealed partial class HybridCacheTests
     public async Task Calls_that_outlive_the_node_still_reach_the_factory_and_the_second_level()
     {
         var level = new HeldCache();
-        level.GoesOn.SetResult();
+        level.Release.SetResult();
         using var host = await StartOneAsync(level);
         var cache = host.Services.GetRequiredService<HybridCache>();
         await cache.SetAsync("k", "old");
@@ -307,35 +307,35 @@ public sealed partial class HybridCacheTests
     }
 
     [Fact]
-    public async Task A_server_that_was_cut_off_gets_what_it_has_missed()
+    public async Task A_partitioned_server_receives_the_invalidations_it_missed()
     {
-        await using var farm = await StartAsync(hasSecondLevel: false, isPatient: false);
+        await using var farm = await StartAsync(hasSecondLevel: false, hasLongTimeouts: false);
         var caches = farm.All<HybridCache>();
         await ReadAsync(caches[2], "k", "old");
-        farm.Cut(2, true);
+        farm.SetIsolated(2, true);
         await caches[0].RemoveAsync("k");
         Assert.Equal("old", await ReadAsync(caches[2], "k", "new"));
-        farm.Cut(2, false);
+        farm.SetIsolated(2, false);
         await BusyMachine.UntilAsync(async () => await ReadAsync(caches[2], "k", "new") == "new");
     }
 
-    private static Task<Farm> StartAsync(HeldCache level) => StartAsync(services => services.AddSingleton<IDistributedCache>(level), isPatient: true);
+    private static Task<Farm> StartAsync(HeldCache level) => StartAsync(services => services.AddSingleton<IDistributedCache>(level), hasLongTimeouts: true);
 
-    private static async Task<Farm> StartAsync(bool hasSecondLevel, bool isPatient = true)
+    private static async Task<Farm> StartAsync(bool hasSecondLevel, bool hasLongTimeouts = true)
     {
-        var farm = await StartAsync(services => _ = hasSecondLevel ? services.AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Patience }) : null, isPatient);
+        var farm = await StartAsync(services => _ = hasSecondLevel ? services.AddMosaikCache(static o => o with { ResponseTimeout = BusyMachine.Timeout }) : null, hasLongTimeouts);
         if (hasSecondLevel)
-            await SessionTests.MeetAsync(farm);
+            await SessionTests.WaitForCacheMembersAsync(farm);
         return farm;
     }
 
-    private static async Task<Farm> StartAsync(Action<IServiceCollection> add, bool isPatient)
+    private static async Task<Farm> StartAsync(Action<IServiceCollection> add, bool hasLongTimeouts)
     {
         var farm = await new Farm(builder =>
         {
             // The first handle of a cache sets its options. A busy machine must not make a server look unresponsive.
-            if (isPatient)
-                builder.Services.AddHostedService(static services => new PatientGenerations(services.GetRequiredService<Network>()));
+            if (hasLongTimeouts)
+                builder.Services.AddHostedService(static services => new LongTimeoutCaches(services.GetRequiredService<Network>()));
             add(builder.Services.AddHybridCache().AddMosaik().Services);
         }).StartAsync();
         for (var replica = 0; replica < 3; replica++)
@@ -354,7 +354,7 @@ public sealed partial class HybridCacheTests
         {
             if (level is not null)
                 services.AddSingleton<IDistributedCache>(level);
-            var builder = services.AddMosaik("shop", Hosts.Curt).Services.AddHybridCache().AddMosaik();
+            var builder = services.AddMosaik("shop", Hosts.FastShutdown).Services.AddHybridCache().AddMosaik();
             configure?.Invoke(builder);
         });
         await host.StartAsync();
@@ -364,7 +364,7 @@ public sealed partial class HybridCacheTests
     private static Cache<ulong, ulong> Generations(Farm farm, int replica) => farm.Service<Network>(replica).Collections.Cache<ulong, ulong>("hybrid-cache/default");
 
     private static Cache<ulong, byte[]> Values(Network node) =>
-        node.Collections.Cache<ulong, byte[]>("hybrid-cache-values/default", new() { ResponseTimeout = BusyMachine.Patience });
+        node.Collections.Cache<ulong, byte[]>("hybrid-cache-values/default", new() { ResponseTimeout = BusyMachine.Timeout });
 
     private static Task<string> ReadAsync(HybridCache cache, string key, string source) =>
         cache.GetOrCreateAsync(key, _ => ValueTask.FromResult(source), tags: [$"of {key}"]).AsTask();
@@ -385,9 +385,9 @@ public sealed partial class HybridCacheTests
         public void Serialize(Token value, IBufferWriter<byte> target) => target.Write([value.Id]);
     }
 
-    private sealed class PatientGenerations(Network node) : IHostedService
+    private sealed class LongTimeoutCaches(Network node) : IHostedService
     {
-        private readonly Cache<ulong, ulong> _cache = node.Collections.Cache<ulong, ulong>("hybrid-cache/default", new() { ResponseTimeout = BusyMachine.Patience });
+        private readonly Cache<ulong, ulong> _cache = node.Collections.Cache<ulong, ulong>("hybrid-cache/default", new() { ResponseTimeout = BusyMachine.Timeout });
         private readonly Cache<ulong, byte[]> _values = Values(node);
 
         public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -404,7 +404,7 @@ public sealed partial class HybridCacheTests
         /// <summary>Selects the writes that wait. The default is all.</summary>
         public Func<string, byte[], bool> Holds { get; set; } = static (_, _) => true;
 
-        public TaskCompletionSource GoesOn { get; } = new();
+        public TaskCompletionSource Release { get; } = new();
 
         public TaskCompletionSource HasBegun { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -437,7 +437,7 @@ public sealed partial class HybridCacheTests
             }
 
             HasBegun.TrySetResult();
-            await GoesOn.Task;
+            await Release.Task;
             Set(key, value, options);
             HasWritten.TrySetResult();
         }

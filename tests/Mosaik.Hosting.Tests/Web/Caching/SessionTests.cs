@@ -22,7 +22,7 @@ public sealed class SessionTests
     public async Task Session_and_login_outlive_a_killed_server_and_a_rolling_restart()
     {
         await using var farm = await Shop().StartAsync();
-        await MeetAsync(farm);
+        await WaitForCacheMembersAsync(farm);
         Assert.All(farm.All<IKeyManager>(), static keys => Assert.Single(keys.GetAllKeys()));
         Assert.DoesNotContain(farm.Lines, static line => line.Contains("so it appears empty", StringComparison.Ordinal));
         await farm.GetAsync(0, "/login/ann");
@@ -36,12 +36,12 @@ public sealed class SessionTests
         // Nobody reads the session while all three are replaced.
         for (var replica = 0; replica < 3; replica++)
         {
-            await MeetAsync(farm);
+            await WaitForCacheMembersAsync(farm);
             await farm.StopAsync(replica);
             await farm.StartAsync(replica);
         }
 
-        await MeetAsync(farm);
+        await WaitForCacheMembersAsync(farm);
         await VisitAsync(2, 1, 0);
 
         async Task VisitAsync(params int[] replicas)
@@ -65,7 +65,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public async Task Keys_that_one_server_adds_revokes_or_deletes_count_on_all()
+    public async Task Adding_revoking_and_deleting_keys_takes_effect_on_all_servers()
     {
         await using var farm = await Shop().StartAsync();
         var protectors = Array.ConvertAll(farm.All<IDataProtectionProvider>(), static p => p.CreateProtector("test"));
@@ -86,14 +86,14 @@ public sealed class SessionTests
     [Theory]
     [InlineData("Mosaik:DataDirectory", "Key=a key that only these tests have")]
     [InlineData("Mosaik:Key", "Collections:data-protection:Stored=false")]
-    public async Task Keys_are_not_left_where_they_get_lost_or_anybody_reads_them(string missing, string setting)
+    public async Task Key_storage_requires_a_data_directory_and_a_network_key(string missing, string setting)
     {
-        using var host = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).Services.AddDataProtection().PersistKeysToMosaik(), setting);
+        using var host = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown).Services.AddDataProtection().PersistKeysToMosaik(), setting);
         Assert.Equal(missing, (await Assert.ThrowsAsync<MosaikConfigurationException>(() => host.StartAsync())).Property);
     }
 
     [Fact]
-    public async Task Both_sides_of_a_cut_go_on_and_agree_afterwards()
+    public async Task Both_sides_of_a_partition_stay_available_and_converge_afterwards()
     {
         await using var farm = await new Farm(static b => b.Services.AddMosaikCache()).StartAsync();
         var caches = farm.All<IDistributedCache>();
@@ -101,11 +101,11 @@ public sealed class SessionTests
         await caches[0].SetStringAsync("removed", "1");
         await BusyMachine.UntilAsync(async () => await caches[2].GetStringAsync("removed") == "1");
 
-        farm.Cut(2, true);
+        farm.SetIsolated(2, true);
         await caches[0].RemoveAsync("removed");
         await caches[2].SetStringAsync("alone", "1");
         Assert.Equal("1", await caches[2].GetStringAsync("removed"));
-        farm.Cut(2, false);
+        farm.SetIsolated(2, false);
 
         foreach (var cache in caches)
         {
@@ -117,10 +117,10 @@ public sealed class SessionTests
     [Fact]
     public async Task A_cache_of_the_program_is_injected_and_copied_by_a_new_server()
     {
-        using var first = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).AddCache<int, string>("names"));
+        using var first = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown).AddCache<int, string>("names"));
         await first.StartAsync();
         first.Services.GetRequiredService<Cache<int, string>>().Set(1, "ann");
-        using var second = Hosts.Build(static s => s.AddMosaik("shop", Hosts.Curt).AddCache<int, string>("names"), $"Peers={Hosts.AddressOf(first)}");
+        using var second = Hosts.Build(static s => s.AddMosaik("shop", Hosts.FastShutdown).AddCache<int, string>("names"), $"Peers={Hosts.AddressOf(first)}");
         await second.StartAsync();
         await BusyMachine.UntilAsync(async () => (await Hosts.CheckAsync(second, "ready")).Status == HealthStatus.Healthy);
         await BusyMachine.UntilAsync(() => second.Services.GetRequiredService<Cache<int, string>>().TryGet(1, out _));
@@ -135,7 +135,7 @@ public sealed class SessionTests
     }
 
     /// <summary>Waits until all servers have joined the cache. On a busy machine, a server can be ready before that.</summary>
-    internal static async Task MeetAsync(Farm farm)
+    internal static async Task WaitForCacheMembersAsync(Farm farm)
     {
         foreach (var node in farm.All<Network>())
         {
@@ -148,7 +148,7 @@ public sealed class SessionTests
         static builder =>
         {
             builder.Services.AddSession().AddMosaikCache(static o => o with { ResponseTimeout = TimeSpan.FromSeconds(30) });
-            builder.Services.AddDataProtection().SetApplicationName("shop").PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Patience });
+            builder.Services.AddDataProtection().SetApplicationName("shop").PersistKeysToMosaik(configure: static o => o with { WriteTimeout = BusyMachine.Timeout });
             builder.Services.AddAuthentication().AddCookie();
         },
         static app =>

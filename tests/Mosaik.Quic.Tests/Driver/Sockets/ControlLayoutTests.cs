@@ -17,7 +17,7 @@ public sealed class ControlLayoutTests
     private delegate DatagramInfo Reader(ReadOnlySpan<byte> control);
 
     [Fact]
-    public void Linux_tells_segment_size_ecn_and_local_address_in_any_order()
+    public void Linux_segment_size_ecn_and_local_address_are_parsed_in_any_order()
     {
         byte[] packetInfo = [1, 0, 0, 0, 127, 0, 0, 9, 127, 0, 0, 1];
         byte[][] messages =
@@ -34,7 +34,7 @@ public sealed class ControlLayoutTests
     }
 
     [Fact]
-    public void Windows_tells_them()
+    public void Windows_control_messages_are_parsed()
     {
         AssertRead(
             WindowsMessages.Read,
@@ -65,7 +65,7 @@ public sealed class ControlLayoutTests
     }
 
     [Fact]
-    public void Macos_tells_them()
+    public void Macos_control_messages_are_parsed()
     {
         AssertRead(
             AppleMessages.Read,
@@ -99,7 +99,7 @@ public sealed class ControlLayoutTests
     }
 
     [Fact]
-    public void Any_bytes_are_walked_to_an_end() => Gen.Byte.Array[0, 256].ForAll(static bytes =>
+    public void Random_bytes_are_parsed_safely() => Gen.Byte.Array[0, 256].ForAll(static bytes =>
     {
         foreach (var read in new Reader[] { LinuxMessages.Read, WindowsMessages.Read, AppleMessages.Read })
         {

@@ -41,12 +41,12 @@ public sealed class MessageLayoutTests
 
     [Theory]
     [MemberData(nameof(Sources))]
-    public void The_address_to_send_from(string system, string address, string expected) =>
+    public void The_source_address_has_the_native_layout(string system, string address, string expected) =>
         Assert.Equal(expected, Written(system, IPAddress.Parse(address), IPAddress.Parse(address), Ecn.NotEct));
 
     [Theory]
     [MemberData(nameof(Marks))]
-    public void A_mark_alone_and_before_the_address_to_send_from(string system, string address, string expected)
+    public void The_ecn_message_is_written_alone_or_before_the_source_address(string system, string address, string expected)
     {
         var ip = IPAddress.Parse(address);
         Assert.Equal(expected, Written(system, ip, null, Ecn.Ect0));
@@ -55,7 +55,7 @@ public sealed class MessageLayoutTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void The_address_of_a_socket_there_and_back(string system, string address, string expected)
+    public void A_socket_address_round_trips(string system, string address, string expected)
     {
         var layout = LayoutOf(system);
         var endPoint = new IPEndPoint(IPAddress.Parse(address), 5432);
@@ -99,11 +99,11 @@ public sealed class MessageLayoutTests
     [InlineData("02001538")]
     [InlineData("63001538c00002070000000000000000")]
     [InlineData("0a001538c00002070000000000000000")]
-    public void What_is_no_address_is_not_taken_for_one(string bytes) =>
+    public void Invalid_socket_addresses_are_rejected(string bytes) =>
         Assert.False(new EndPointCache(LinuxMessages.Addresses).TryGetEndPoint(Convert.FromHexString(bytes), out _));
 
     [Fact]
-    public void Structures_have_their_fields_where_the_systems_look_for_them()
+    public void Interop_structs_have_the_native_sizes_and_offsets()
     {
         Assert.SkipUnless(Environment.Is64BitProcess, "they are those of 64 bits");
         AssertLayout<AppleCalls.Message>(48, 0, 8, 16, 24, 32, 40, 44);

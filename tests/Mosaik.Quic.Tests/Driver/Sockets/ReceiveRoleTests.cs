@@ -7,18 +7,18 @@ namespace Mosaik.Quic.Tests.Driver.Sockets;
 /// <summary>Tests which thread holds the receive role when continuations, which may block, run on the receive thread.</summary>
 public sealed class ReceiveRoleTests
 {
-    private static readonly TimeSpan Patience = BusyMachine.Patience;
+    private static readonly TimeSpan TestTimeout = BusyMachine.Timeout;
 
     [Fact]
     public async Task A_thread_whose_continuation_returns_keeps_the_role()
     {
-        using var receivers = new Receivers(watchInterval: Patience); // a preempted thread must not count as blocked
+        using var receivers = new Receivers(watchInterval: TestTimeout); // a preempted thread must not count as blocked
         var ran = new TaskCompletionSource<Thread>(TaskCreationOptions.RunContinuationsAsynchronously);
         var again = new TaskCompletionSource<Thread>(TaskCreationOptions.RunContinuationsAsynchronously);
         receivers.Deliver(() => ran.SetResult(Thread.CurrentThread));
-        var thread = await ran.Task.WaitAsync(Patience);
+        var thread = await ran.Task.WaitAsync(TestTimeout);
         receivers.Deliver(() => again.SetResult(Thread.CurrentThread));
-        Assert.Same(thread, await again.Task.WaitAsync(Patience));
+        Assert.Same(thread, await again.Task.WaitAsync(TestTimeout));
         Assert.Same(thread, receivers.Threads.Single());
     }
 
@@ -30,25 +30,25 @@ public sealed class ReceiveRoleTests
         var blocked = await receivers.BlockAsync(release);
         var second = new TaskCompletionSource<Thread>(TaskCreationOptions.RunContinuationsAsynchronously);
         receivers.Deliver(() => second.SetResult(Thread.CurrentThread));
-        var next = await second.Task.WaitAsync(Patience);
+        var next = await second.Task.WaitAsync(TestTimeout);
         Assert.NotSame(blocked, next);
         release.Set();
-        Assert.True(blocked.Join(Patience)); // the blocked thread exits because it has lost the role
+        Assert.True(blocked.Join(TestTimeout)); // the blocked thread exits because it has lost the role
         Assert.False(next.Join(TimeSpan.Zero));
     }
 
     [Fact]
-    public async Task While_a_thread_is_missing_and_for_a_while_after_a_slow_one_nothing_is_run()
+    public async Task Inlining_is_disabled_while_a_thread_is_blocked_and_resumes_later()
     {
         using var receivers = new Receivers();
         using var release = new ManualResetEventSlim();
         var blocked = await receivers.BlockAsync(release);
         var next = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         receivers.Deliver(() => next.SetResult(receivers.Role.CanRunInline)); // runs inline on the replacement thread regardless
-        Assert.False(await next.Task.WaitAsync(Patience));
+        Assert.False(await next.Task.WaitAsync(TestTimeout));
         release.Set();
-        Assert.True(blocked.Join(Patience));
-        Assert.True(SpinWait.SpinUntil(() => receivers.Role.CanRunInline, Patience));
+        Assert.True(blocked.Join(TestTimeout));
+        Assert.True(SpinWait.SpinUntil(() => receivers.Role.CanRunInline, TestTimeout));
     }
 
     [Fact]
@@ -64,14 +64,14 @@ public sealed class ReceiveRoleTests
                 receivers.Close();
                 done.Set();
             });
-            closed.SetResult(done.Wait(Patience));
+            closed.SetResult(done.Wait(TestTimeout));
         });
-        Assert.True(await closed.Task.WaitAsync(Patience));
-        Assert.All(receivers.Threads, static thread => Assert.True(thread.Join(Patience)));
+        Assert.True(await closed.Task.WaitAsync(TestTimeout));
+        Assert.All(receivers.Threads, static thread => Assert.True(thread.Join(TestTimeout)));
     }
 
     [Fact]
-    public async Task A_continuation_that_comes_with_the_end_is_posted()
+    public async Task A_continuation_that_arrives_during_close_runs_on_another_thread()
     {
         using var receivers = new Receivers();
         using var closing = new ManualResetEventSlim();
@@ -80,10 +80,10 @@ public sealed class ReceiveRoleTests
         var delivered = receivers.DeliverAfter(closing, () => ran.SetResult(Thread.CurrentThread));
         var close = new Thread(receivers.Close) { IsBackground = true };
         close.Start();
-        Assert.True(SpinWait.SpinUntil(() => receivers.IsClosing && close.ThreadState.HasFlag(ThreadState.WaitSleepJoin), Patience));
+        Assert.True(SpinWait.SpinUntil(() => receivers.IsClosing && close.ThreadState.HasFlag(ThreadState.WaitSleepJoin), TestTimeout));
         closing.Set();
-        Assert.True(close.Join(Patience));
-        Assert.NotSame(delivered, await ran.Task.WaitAsync(Patience));
+        Assert.True(close.Join(TestTimeout));
+        Assert.NotSame(delivered, await ran.Task.WaitAsync(TestTimeout));
     }
 
     /// <summary>Simulates a socket's receive threads, with a queue of continuations in place of the network.</summary>
@@ -129,9 +129,9 @@ public sealed class ReceiveRoleTests
             Deliver(() =>
             {
                 started.SetResult(Thread.CurrentThread);
-                Assert.True(release.Wait(Patience));
+                Assert.True(release.Wait(TestTimeout));
             });
-            return started.Task.WaitAsync(Patience);
+            return started.Task.WaitAsync(TestTimeout);
         }
 
         /// <summary>
@@ -189,7 +189,7 @@ public sealed class ReceiveRoleTests
                     }
                 }
 
-                work.Gate?.Wait(Patience);
+                work.Gate?.Wait(TestTimeout);
                 if (!Role.Run(term, work))
                     return;
             }

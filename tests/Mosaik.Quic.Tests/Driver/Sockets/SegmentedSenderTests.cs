@@ -50,7 +50,7 @@ public sealed class SegmentedSenderTests
     }
 
     [Fact]
-    public void Segmentation_ends_where_no_batch_has_ever_passed()
+    public void Segmentation_is_disabled_if_no_batch_ever_succeeds()
     {
         var sender = new FakeSender { SegmentedError = SocketError.SocketError };
         for (var i = 0; i < SegmentedSender.RefusalLimit; i++)
@@ -69,11 +69,11 @@ public sealed class SegmentedSenderTests
     [InlineData(SocketError.SocketError)]
     [InlineData(SocketError.InvalidArgument)]
     [InlineData(SocketError.MessageSize)]
-    public void Peers_whose_way_allows_no_segmentation_are_reached_and_cost_the_others_nothing(SocketError error)
+    public void A_route_without_segmentation_works_and_does_not_disable_it_for_others(SocketError error)
     {
         var sender = new FakeSender();
         sender.Send(new byte[2904], 1452);
-        sender.RefusesSizeInForce = error;
+        sender.ErrorWhileSegmenting = error;
         sender.Calls.Clear();
         Assert.Equal(DatagramSendResult.Sent, sender.Send(new byte[100], 100));
         Assert.Equal(DatagramSendResult.Sent, sender.Send(new byte[100], 100));
@@ -84,7 +84,7 @@ public sealed class SegmentedSenderTests
                 Assert.Equal(DatagramSendResult.Sent, sender.Send(new byte[2400], 1200));
         }
 
-        sender.RefusesSizeInForce = SocketError.Success;
+        sender.ErrorWhileSegmenting = SocketError.Success;
         sender.Calls.Clear();
         sender.Send(new byte[2904], 1452);
         Assert.Equal(["segment 1452", "send 2904"], sender.Calls);
@@ -105,7 +105,7 @@ public sealed class SegmentedSenderTests
     [InlineData(SocketError.MessageSize, DatagramSendResult.TooLarge)]
     [InlineData(SocketError.NetworkUnreachable, DatagramSendResult.Unreachable)]
     [InlineData(SocketError.AccessDenied, DatagramSendResult.Unreachable)]
-    public void Errors_are_told_apart(SocketError error, DatagramSendResult expected)
+    public void Socket_errors_map_to_send_results(SocketError error, DatagramSendResult expected)
     {
         var sender = new FakeSender { Error = error };
         Assert.Equal(expected, sender.Send(new byte[1200], 1200));
@@ -124,7 +124,7 @@ public sealed class SegmentedSenderTests
         public SocketError SegmentedError { get; init; }
 
         /// <summary>The error that every send returns while a segment size is set.</summary>
-        public SocketError RefusesSizeInForce { get; set; }
+        public SocketError ErrorWhileSegmenting { get; set; }
 
         public bool RefusesOption { get; init; }
 
@@ -132,7 +132,7 @@ public sealed class SegmentedSenderTests
         {
             Calls.Add($"send {payload.Length}");
             return Error != SocketError.Success ? Error
-                : _segment != 0 && RefusesSizeInForce != SocketError.Success ? RefusesSizeInForce
+                : _segment != 0 && ErrorWhileSegmenting != SocketError.Success ? ErrorWhileSegmenting
                 : _segment != 0 && payload.Length > _segment ? SegmentedError
                 : SocketError.Success;
         }

@@ -9,7 +9,7 @@ namespace Mosaik.Quic.Tests.Driver.Sockets;
 public enum SocketKind
 {
     /// <summary>The implementation for the current operating system.</summary>
-    Own,
+    Native,
 
     /// <summary>The portable implementation, which runs on every system.</summary>
     Portable,
@@ -28,17 +28,17 @@ internal static class SocketKinds
     private static readonly bool HasStandIns = OperatingSystem.IsLinux() && Environment.Is64BitProcess;
 
     public static TheoryData<SocketKind> All => HasStandIns
-        ? [SocketKind.Own, SocketKind.Portable, SocketKind.Apple, SocketKind.Windows]
-        : [SocketKind.Own, SocketKind.Portable];
+        ? [SocketKind.Native, SocketKind.Portable, SocketKind.Apple, SocketKind.Windows]
+        : [SocketKind.Native, SocketKind.Portable];
 
     /// <summary>The kinds that report the destination address and ECN mark of a received datagram.</summary>
-    public static SocketKind[] Informed => HasStandIns ? [SocketKind.Own, SocketKind.Apple, SocketKind.Windows] : [SocketKind.Own];
+    public static SocketKind[] WithPacketInfo => HasStandIns ? [SocketKind.Native, SocketKind.Apple, SocketKind.Windows] : [SocketKind.Native];
 
     public static UdpSocketDriver Open(
         this SocketKind kind, IPEndPoint local, bool dualStack = false, TimeSpan busyPolling = default) =>
         UdpSocketDriver.Open(local, dualStack, NullLogger.Instance, busyPolling, kind switch
         {
-            SocketKind.Own => null,
+            SocketKind.Native => null,
             SocketKind.Portable => SystemSockets.WrapPortable,
             SocketKind.Apple => static (Socket socket) => new AppleStandIn(socket),
             _ => static (Socket socket) => new WindowsStandIn(socket),

@@ -8,16 +8,16 @@ namespace Mosaik.Quic.Tests.Driver.Sockets;
 
 public sealed class UdpSocketDriverTests
 {
-    private static readonly TimeSpan Patience = BusyMachine.Patience;
+    private static readonly TimeSpan TestTimeout = BusyMachine.Timeout;
 
     public static TheoryData<SocketKind> Kinds => SocketKinds.All;
 
-    public static TheoryData<SocketKind> Informed => [.. SocketKinds.Informed];
+    public static TheoryData<SocketKind> KindsWithPacketInfo => [.. SocketKinds.WithPacketInfo];
 
     /// <summary>Rows of bind address, sender address, destination address and socket kind.</summary>
-    public static TheoryData<string, string, string, SocketKind> Ways =>
+    public static TheoryData<string, string, string, SocketKind> Routes =>
     [
-        .. SocketKinds.Informed.SelectMany<SocketKind, (string, string, string, SocketKind)>(static kind =>
+        .. SocketKinds.WithPacketInfo.SelectMany<SocketKind, (string, string, string, SocketKind)>(static kind =>
         [
             ("0.0.0.0", "127.0.0.1", "127.0.0.2", kind), ("::", "127.0.0.1", "127.0.0.2", kind), ("::", "::1", "::1", kind),
         ]),
@@ -56,7 +56,7 @@ public sealed class UdpSocketDriverTests
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public void What_waits_before_the_start_arrives_in_order(SocketKind kind)
+    public void Datagrams_queued_before_start_arrive_in_order(SocketKind kind)
     {
         using var a = Open(IPAddress.Loopback, kind);
         using var b = Open(IPAddress.Loopback, kind);
@@ -73,8 +73,8 @@ public sealed class UdpSocketDriverTests
     public void A_probe_longer_than_the_segment_size_arrives_whole()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "segmentation offload is a Linux option here");
-        using var a = Open(IPAddress.Loopback, SocketKind.Own);
-        using var b = Open(IPAddress.Loopback, SocketKind.Own);
+        using var a = Open(IPAddress.Loopback, SocketKind.Native);
+        using var b = Open(IPAddress.Loopback, SocketKind.Native);
         var received = new Collector();
         b.Start(received);
         Send(a, b, Bytes(2400), 1200);
@@ -84,7 +84,7 @@ public sealed class UdpSocketDriverTests
     }
 
     [Fact]
-    public void Datagrams_leave_where_no_segmentation_is_allowed()
+    public void Datagrams_are_sent_when_segmentation_is_rejected()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "segmentation offload is a Linux option here");
         const int NoChecksums = 11; // SO_NO_CHECK: makes Linux reject every send with a segment size
@@ -93,7 +93,7 @@ public sealed class UdpSocketDriverTests
         var system = new LinuxSocket(socket);
         system.Prepare();
         using var a = new UdpSocketDriver(system, NullLogger.Instance);
-        using var b = Open(IPAddress.Loopback, SocketKind.Own);
+        using var b = Open(IPAddress.Loopback, SocketKind.Native);
         var received = new Collector();
         b.Start(received);
         Send(a, b, Bytes(2400), 1200);
@@ -107,10 +107,10 @@ public sealed class UdpSocketDriverTests
     }
 
     [Fact]
-    public void Who_polls_receives_as_well_and_ends_with_its_socket()
+    public void A_busy_polling_socket_receives_and_stops_on_disposal()
     {
-        using var a = Open(IPAddress.Loopback, SocketKind.Own);
-        using var b = SocketKind.Own.Open(new IPEndPoint(IPAddress.Loopback, 0), busyPolling: TimeSpan.FromSeconds(1));
+        using var a = Open(IPAddress.Loopback, SocketKind.Native);
+        using var b = SocketKind.Native.Open(new IPEndPoint(IPAddress.Loopback, 0), busyPolling: TimeSpan.FromSeconds(1));
         var received = new Collector();
         b.Start(received);
         for (var i = 1; i <= 3; i++)
@@ -123,7 +123,7 @@ public sealed class UdpSocketDriverTests
     }
 
     [Theory]
-    [MemberData(nameof(Informed))]
+    [MemberData(nameof(KindsWithPacketInfo))]
     public void Ecn_marks_are_seen(SocketKind kind)
     {
         using var a = Open(IPAddress.Loopback, kind);
@@ -141,8 +141,8 @@ public sealed class UdpSocketDriverTests
     }
 
     [Theory]
-    [MemberData(nameof(Ways))]
-    public void The_address_that_was_asked_is_seen(string bound, string peer, string asked, SocketKind kind)
+    [MemberData(nameof(Routes))]
+    public void The_destination_address_is_reported(string bound, string peer, string asked, SocketKind kind)
     {
         Assert.SkipWhen(OperatingSystem.IsMacOS() && asked == "127.0.0.2", "127.0.0.2 is no address of a Mac");
         Assert.SkipUnless(Socket.OSSupportsIPv6 || !bound.Contains(':'), "no IPv6 on this machine");
@@ -156,7 +156,7 @@ public sealed class UdpSocketDriverTests
     }
 
     [Theory]
-    [MemberData(nameof(Ways))]
+    [MemberData(nameof(Routes))]
     public void Answers_leave_from_the_address_that_was_asked(string bound, string peer, string asked, SocketKind kind)
     {
         Assert.SkipWhen(OperatingSystem.IsMacOS(), "127.0.0.2 is no address of a Mac");
@@ -181,7 +181,7 @@ public sealed class UdpSocketDriverTests
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public void An_address_that_has_left_the_host_does_not_keep_datagrams_back(SocketKind kind)
+    public void Sending_succeeds_when_the_source_address_no_longer_exists(SocketKind kind)
     {
         using var a = Open(IPAddress.Loopback, kind);
         using var b = Open(IPAddress.Any, kind);
@@ -243,7 +243,7 @@ public sealed class UdpSocketDriverTests
     }
 
     [Theory]
-    [InlineData(SocketKind.Own)]
+    [InlineData(SocketKind.Native)]
     [InlineData(SocketKind.Portable)]
     public void No_other_socket_gets_the_port(SocketKind kind)
     {
@@ -254,40 +254,40 @@ public sealed class UdpSocketDriverTests
     }
 
     [Theory]
-    [InlineData(SocketKind.Own)]
+    [InlineData(SocketKind.Native)]
     [InlineData(SocketKind.Portable)]
-    public void Windows_is_told_that_the_port_is_exclusive(SocketKind kind)
+    public void The_port_is_exclusive_on_windows(SocketKind kind)
     {
         Assert.SkipUnless(OperatingSystem.IsWindows(), "elsewhere it is so unless both sockets agree");
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-        (kind == SocketKind.Own ? SystemSockets.Wrap(socket) : SystemSockets.WrapPortable(socket)).Prepare();
+        (kind == SocketKind.Native ? SystemSockets.Wrap(socket) : SystemSockets.WrapPortable(socket)).Prepare();
         Assert.True(socket.ExclusiveAddressUse);
     }
 
     [Fact]
-    public void Whatever_ends_the_receiving_is_told()
+    public void An_exception_in_the_receive_loop_is_reported()
     {
         var failure = new PlatformNotSupportedException();
         using var socket = UdpSocketDriver.Open(
-            new IPEndPoint(IPAddress.Loopback, 0), dualStack: false, NullLogger.Instance, wrap: s => new DeafSocket(s, failure));
+            new IPEndPoint(IPAddress.Loopback, 0), dualStack: false, NullLogger.Instance, wrap: s => new FailingSocket(s, failure));
         var received = new Collector();
         socket.Start(received);
-        Assert.True(SpinWait.SpinUntil(() => received.Failure is not null, Patience));
+        Assert.True(SpinWait.SpinUntil(() => received.Failure is not null, TestTimeout));
         Assert.Same(failure, received.Failure);
     }
 
     [Fact]
     public void The_thread_waits_while_all_buffers_are_with_the_driver_and_loses_nothing()
     {
-        using var a = Open(IPAddress.Loopback, SocketKind.Own);
-        using var b = Open(IPAddress.Loopback, SocketKind.Own);
+        using var a = Open(IPAddress.Loopback, SocketKind.Native);
+        using var b = Open(IPAddress.Loopback, SocketKind.Native);
         var held = new Holder();
         b.Start(held);
         const int Count = 100;
         // Different sizes prevent the kernel from coalescing the datagrams.
         for (var i = 1; i <= Count; i++)
             Send(a, b, Bytes(i), i);
-        held.ReleaseAllUntil(Count, Patience);
+        held.ReleaseAllUntil(Count, TestTimeout);
         Assert.Equal(Enumerable.Range(1, Count).Sum(), held.Bytes);
     }
 
@@ -308,7 +308,7 @@ public sealed class UdpSocketDriverTests
 
     private sealed record Datagram(byte[] Bytes, IPEndPoint Remote, IPAddress? Local, Ecn Ecn);
 
-    private sealed class DeafSocket(Socket socket, Exception failure) : SystemSocket(socket)
+    private sealed class FailingSocket(Socket socket, Exception failure) : SystemSocket(socket)
     {
         public override void Prepare()
         {
@@ -369,7 +369,7 @@ public sealed class UdpSocketDriverTests
             lock (_datagrams)
             {
                 while (_datagrams.Count < count || Drains == 0)
-                    Assert.True(Monitor.Wait(_datagrams, Patience), $"{_datagrams.Count} of {count} datagrams arrived");
+                    Assert.True(Monitor.Wait(_datagrams, TestTimeout), $"{_datagrams.Count} of {count} datagrams arrived");
             }
         }
     }
@@ -398,7 +398,7 @@ public sealed class UdpSocketDriverTests
 
         public void OnFailed(Exception exception) => Assert.Fail(exception.Message);
 
-        public void ReleaseAllUntil(int count, TimeSpan patience)
+        public void ReleaseAllUntil(int count, TimeSpan timeout)
         {
             lock (_held)
             {
@@ -412,7 +412,7 @@ public sealed class UdpSocketDriverTests
                     }
                     if (_count >= count)
                         return;
-                    Assert.True(Monitor.Wait(_held, patience), $"{_count} of {count} arrived");
+                    Assert.True(Monitor.Wait(_held, timeout), $"{_count} of {count} arrived");
                 }
             }
         }

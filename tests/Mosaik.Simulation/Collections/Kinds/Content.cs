@@ -18,12 +18,12 @@ internal sealed class Content(IEnumerable<Item> items)
     /// <summary>Creates the model of a keyed collection from its items in any order.</summary>
     public static Content OfKeyed(IEnumerable<Item> items) => new(items.OrderBy(static i => i.Key));
 
-    public Item? Find(ulong key) => Place(key) is var at and >= 0 ? Items[at] : null;
+    public Item? Find(ulong key) => IndexOf(key) is var at and >= 0 ? Items[at] : null;
 
     /// <summary>Adds an item, or replaces the one that has its key.</summary>
     public void Put(Item item)
     {
-        var at = Place(item.Key);
+        var at = IndexOf(item.Key);
         if (at >= 0)
             Items[at] = item;
         else
@@ -32,7 +32,7 @@ internal sealed class Content(IEnumerable<Item> items)
 
     public void Remove(ulong key)
     {
-        if (Place(key) is var at and >= 0)
+        if (IndexOf(key) is var at and >= 0)
             Items.RemoveAt(at);
     }
 
@@ -42,5 +42,5 @@ internal sealed class Content(IEnumerable<Item> items)
     public override string ToString() => $"{Count} items: " + string.Join(' ', Items.Take(30).Select(
         static i => $"{i.Key}={i.Value}{(i.Priority == 0 ? "" : "@" + i.Priority)}"));
 
-    private int Place(ulong key) => Items.BinarySearch(new Item(key), ByKey);
+    private int IndexOf(ulong key) => Items.BinarySearch(new Item(key), ByKey);
 }

@@ -10,7 +10,7 @@ internal sealed class MapSubject(int keys) : Subject
     public override CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter) =>
         isWriter ? collections.Map<ulong, ulong>("c", options) : collections.MapReader<ulong, ulong>("c", options);
 
-    public override Func<Content> See(CollectionReader handle)
+    public override Func<Content> Capture(CollectionReader handle)
     {
         var snapshot = ((MapReader<ulong, ulong>)handle).Snapshot();
         return () => Content.OfKeyed(snapshot.Select(static e => new Item(e.Key, e.Value)));

@@ -9,7 +9,7 @@ internal sealed class OnceSubject : Subject
     public override CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter) =>
         isWriter ? collections.Once<ulong>("c", options) : collections.OnceReader<ulong>("c", options);
 
-    public override Func<Content> See(CollectionReader handle) => ValueSubject.OfValue(((ValueReader<ulong>)handle).Value);
+    public override Func<Content> Capture(CollectionReader handle) => ValueSubject.OfValue(((ValueReader<ulong>)handle).Value);
 
     public override Write Draw(CollectionReader writer, SimulationRandom random)
     {

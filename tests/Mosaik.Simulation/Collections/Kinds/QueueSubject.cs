@@ -20,7 +20,7 @@ internal sealed class QueueSubject(int keys, int capacity) : Subject
             : collections.PriorityQueueReader<ulong, ulong, ulong>("c", most, options);
     }
 
-    public override Func<Content> See(CollectionReader handle)
+    public override Func<Content> Capture(CollectionReader handle)
     {
         var snapshot = ((PriorityQueueReader<ulong, ulong, ulong>)handle).Snapshot();
         return () => Content.OfKeyed(snapshot.Select(static e => new Item(e.Key, e.Value, e.Priority)));

@@ -9,7 +9,7 @@ internal sealed class SetSubject(int keys) : Subject
     public override CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter) =>
         isWriter ? collections.Set<ulong>("c", options) : collections.SetReader<ulong>("c", options);
 
-    public override Func<Content> See(CollectionReader handle)
+    public override Func<Content> Capture(CollectionReader handle)
     {
         var snapshot = ((SetReader<ulong>)handle).Snapshot();
         return () => Content.OfKeyed(snapshot.Select(static e => new Item(e)));

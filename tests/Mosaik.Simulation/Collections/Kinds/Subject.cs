@@ -10,7 +10,7 @@ internal abstract class Subject
     private const int Rare = 60;
 
     /// <summary>The maximum number of items in a batch write.</summary>
-    private const int MostAtOnce = 6;
+    private const int MaxBatchItems = 6;
 
     private ulong _values;
 
@@ -18,7 +18,7 @@ internal abstract class Subject
     public abstract CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter);
 
     /// <summary>Captures the current content of a handle. The returned function decodes it lazily.</summary>
-    public abstract Func<Content> See(CollectionReader handle);
+    public abstract Func<Content> Capture(CollectionReader handle);
 
     /// <summary>Draws a random write, which may depend on the handle's current content.</summary>
     public abstract Write Draw(CollectionReader writer, SimulationRandom random);
@@ -34,7 +34,7 @@ internal abstract class Subject
     protected static bool IsRare(SimulationRandom random) => Below(random, Rare) == 0;
 
     protected static T[] Several<T>(SimulationRandom random, Func<T> one) =>
-        [.. Enumerable.Range(0, 1 + Below(random, MostAtOnce)).Select(_ => one())];
+        [.. Enumerable.Range(0, 1 + Below(random, MaxBatchItems)).Select(_ => one())];
 
     protected static string Text<T>(IEnumerable<T> items) => string.Join(' ', items);
 }

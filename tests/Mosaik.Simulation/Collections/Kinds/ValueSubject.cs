@@ -16,7 +16,7 @@ internal sealed class ValueSubject(bool isCell) : Subject
             (false, false) => collections.RegisterReader<ulong>("c", options),
         };
 
-    public override Func<Content> See(CollectionReader handle) => OfValue(((ValueReader<ulong>)handle).Value);
+    public override Func<Content> Capture(CollectionReader handle) => OfValue(((ValueReader<ulong>)handle).Value);
 
     public override Write Draw(CollectionReader writer, SimulationRandom random)
     {

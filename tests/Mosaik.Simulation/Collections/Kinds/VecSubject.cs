@@ -9,7 +9,7 @@ internal sealed class VecSubject : Subject
     public override CollectionReader Open(NetworkCollections collections, CollectionOptions options, bool isWriter) =>
         isWriter ? collections.Vec<ulong>("c", options) : collections.VecReader<ulong>("c", options);
 
-    public override Func<Content> See(CollectionReader handle)
+    public override Func<Content> Capture(CollectionReader handle)
     {
         var snapshot = ((VecReader<ulong>)handle).Snapshot();
         return () => new Content(snapshot.Select(static e => new Item(e)));

@@ -18,7 +18,7 @@ internal sealed class Client(ReleasesWorld world, Process process, RandomSource 
         {
             try
             {
-                await (process.IsCompatible ? CallAsync() : CallInVainAsync());
+                await (process.IsCompatible ? CallAsync() : CallExpectingFailureAsync());
             }
             catch (MosaikException error) when (IsExpected(error))
             {
@@ -46,7 +46,7 @@ internal sealed class Client(ReleasesWorld world, Process process, RandomSource 
         };
     }
 
-    private async Task CallInVainAsync()
+    private async Task CallExpectingFailureAsync()
     {
         if (random.OneIn(2))
             await process.Map.SetAsync(0, new Account(0, "", 0, Tier.Basic));

@@ -58,7 +58,7 @@ internal sealed class ReleasesWorld : NodeWorld
 
     public override void OnError(string node, string message, Exception? exception)
     {
-        var isPlanned = NodeDisk.IsOfCrash(exception) || (_lastEvent == PeerRefused && _hasRunIncompatible)
+        var isPlanned = NodeDisk.IsCausedByCrash(exception) || (_lastEvent == PeerRefused && _hasRunIncompatible)
             || (_lastEvent == Suspended && Nodes.Where((_, i) => NameOf(i) == node).Single().IsIncompatible);
         if (!isPlanned)
             base.OnError(node, message, exception);

@@ -70,7 +70,7 @@ internal sealed class SplitsWorld : NodeWorld
 
     public override void OnError(string node, string message, Exception? exception)
     {
-        if (!NodeDisk.IsOfCrash(exception))
+        if (!NodeDisk.IsCausedByCrash(exception))
             base.OnError(node, message, exception);
     }
 
@@ -203,7 +203,7 @@ internal sealed class SplitsWorld : NodeWorld
     }
 
     /// <summary>Introduces each node to the next one. Nodes that have met reconnect by themselves.</summary>
-    private void Meet() => _meetings.Add(Spawn("meeting", () => MeetAsync(_plan.Nodes, i => _nodes[i])));
+    private void Meet() => _meetings.Add(Spawn("meeting", () => IntroduceAllAsync(_plan.Nodes, i => _nodes[i])));
 
     private void Heal(int except)
     {
@@ -341,8 +341,8 @@ internal sealed class SplitsWorld : NodeWorld
         var first = _handles[Running[0]];
         if (!Running.All(i => _handles[i].When.Online().IsMet && !IsMerging(i) && _handles[i].Revision == first.Revision))
             return false;
-        var sight = new Sight("", first.State, _plan.Subject.See(first));
-        return Running.All(i => sight.IsSame(_handles[i].State) && StatusOf(i).Leader == StatusOf(Running[0]).Leader);
+        var observation = new Observation("", first.State, _plan.Subject.Capture(first));
+        return Running.All(i => observation.IsSame(_handles[i].State) && StatusOf(i).Leader == StatusOf(Running[0]).Leader);
     }
 
     private void CheckFinal()

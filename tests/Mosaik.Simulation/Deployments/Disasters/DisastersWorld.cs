@@ -73,7 +73,7 @@ internal sealed partial class DisastersWorld : NodeWorld
 
     public override void OnError(string node, string message, Exception? exception)
     {
-        if (!NodeDisk.IsOfCrash(exception) && !(_lastEvent is ConflictEvent or FencedEvent && Histories > Ledgers.Count))
+        if (!NodeDisk.IsCausedByCrash(exception) && !(_lastEvent is ConflictEvent or FencedEvent && Histories > Ledgers.Count))
             FailWithState("EXCEPTION", $"{node} logs an error: {message} {exception}");
     }
 

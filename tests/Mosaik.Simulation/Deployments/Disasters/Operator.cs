@@ -20,7 +20,7 @@ internal sealed class Operator(DisastersWorld world)
     public async Task<bool> RepairAsync(IReadOnlyList<Server> reached)
     {
         var client = _client ??= new ClusterClient((await world.StartNodeAsync("operator", new NetworkOptions(), [])).Local, static _ => null);
-        var answers = await Task.WhenAll(reached.Select(static server => server.Network).OfType<Network>().Select(node => client.SurveyAsync(node.Local.Address, default)));
+        var answers = await Task.WhenAll(reached.Select(static server => server.Network).OfType<Network>().Select(node => client.ListGroupsAsync(node.Local.Address, default)));
         var isLost = false;
         foreach (var ledger in world.Ledgers)
         {
@@ -48,7 +48,7 @@ internal sealed class Operator(DisastersWorld world)
         world.Note(FaultKind.Resolution, $"keep the {(kept == older ? "older" : "younger")} history {kept.Id:S} of {ledger.Kind}");
         UniqueId[] others = [.. conflict.Sides.Where(side => side != kept).Select(static side => side.Id)];
         Array.ForEach(others, ledger.GiveUp);
-        if (await client.KeepAsync(conflict, kept, default) is { } refusal)
+        if (await client.KeepHistoryAsync(conflict, kept, default) is { } refusal)
             world.Log($"OPERATOR is refused: {refusal}");
         else
             Discarded.AddRange(others);

@@ -124,7 +124,7 @@ internal sealed class Instance(ScenarioWorld world, int index)
     }
 
     public override string ToString() => IsRunning
-        ? $"{Name} {_key.PeerId:S} release {Release} '{State}' history {Status.History?.Id:S} rival {Status.Conflict?.Rival:S} leader {Status.Leader:S} "
+        ? $"{Name} {_key.PeerId:S} release {Release} '{State}' history {Status.History?.Id:S} rival {Status.Conflict?.OtherHistoryId:S} leader {Status.Leader:S} "
             + $"log {Status.Log} bonds {Group.Bonds.Count} voters {Status.Voters.Count} {Node.CheckReadiness()}"
         : $"{Name} down";
 

@@ -69,7 +69,7 @@ internal sealed class ScenarioWorld : NodeWorld
     {
         Transports.Links.Heal();
         var running = Instances.FindAll(static instance => instance.IsRunning);
-        await MeetAsync(running.Count, i => running[i].Node);
+        await IntroduceAllAsync(running.Count, i => running[i].Node);
     }
 
     public void Require(bool condition, string invariant, string detail)
@@ -116,7 +116,7 @@ internal sealed class ScenarioWorld : NodeWorld
 
     public override void OnError(string node, string message, Exception? exception)
     {
-        if (!NodeDisk.IsOfCrash(exception) && !ExpectedErrors.Contains(_lastEvent))
+        if (!NodeDisk.IsCausedByCrash(exception) && !ExpectedErrors.Contains(_lastEvent))
             base.OnError(node, $"{_lastEvent} {message}", exception);
     }
 

@@ -51,12 +51,12 @@ internal sealed class CalmPlan
         Voters = random.NextBelow(2) == 0 ? 0 : Nodes < 3 ? Nodes : 3;
         Contacts = (Contacts)random.NextBelow(3);
         Obstacle = Nodes == 1 || random.NextBelow(2) == 0 ? Obstacle.None : (Obstacle)(1 + random.NextBelow(3));
-        ObstacleLasts = TimeSpan.FromMilliseconds(1000 + random.NextBelow(7000));
-        SecondPart = 1 + random.NextBelow(Math.Max(1, Nodes - 1));
+        ObstacleDuration = TimeSpan.FromMilliseconds(1000 + random.NextBelow(7000));
+        SecondSideStart = 1 + random.NextBelow(Math.Max(1, Nodes - 1));
         MaxLatency = TimeSpan.FromMilliseconds(1 + random.NextBelow(random.NextBelow(2) == 0 ? 3 : 40));
         var spread = 1 + (random.NextBelow(2) * 300);
         Starts = [.. Enumerable.Range(0, Nodes).Select(i => TimeSpan.FromMilliseconds(i == 0 ? 0 : random.NextBelow(spread))
-            + (Obstacle == Obstacle.Late && i == Nodes - 1 ? ObstacleLasts : TimeSpan.Zero))];
+            + (Obstacle == Obstacle.Late && i == Nodes - 1 ? ObstacleDuration : TimeSpan.Zero))];
         Trouble = (Trouble)random.NextBelow(4);
     }
 
@@ -71,10 +71,10 @@ internal sealed class CalmPlan
 
     public Obstacle Obstacle { get; }
 
-    public TimeSpan ObstacleLasts { get; }
+    public TimeSpan ObstacleDuration { get; }
 
     /// <summary>The index of the first node on the second side of the partition.</summary>
-    public int SecondPart { get; }
+    public int SecondSideStart { get; }
 
     public TimeSpan MaxLatency { get; }
 
@@ -94,6 +94,6 @@ internal sealed class CalmPlan
     };
 
     public override string ToString() =>
-        $"{Nodes} nodes, {Maps} maps, {Voters} voters, contacts {Contacts}, obstacle {Obstacle} for {ObstacleLasts} from n{SecondPart}, "
+        $"{Nodes} nodes, {Maps} maps, {Voters} voters, contacts {Contacts}, obstacle {Obstacle} for {ObstacleDuration} from n{SecondSideStart}, "
         + $"latency {MaxLatency.TotalMilliseconds} ms, starts {string.Join(' ', Starts.Select(static s => s.TotalMilliseconds))}, {Trouble}";
 }

@@ -11,7 +11,7 @@ namespace Mosaik.Simulation.Groups.Calm;
 internal sealed partial class CalmWorld : NodeWorld
 {
     /// <summary>The bootstrap delay and an election timeout.</summary>
-    private static readonly TimeSpan UsualWait = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan NormalBootstrapTime = TimeSpan.FromSeconds(5);
 
     private readonly CalmPlan _plan;
     private readonly SimulationRandom _random;
@@ -30,7 +30,7 @@ internal sealed partial class CalmWorld : NodeWorld
     private IEnumerable<int> Maps => Enumerable.Range(0, _plan.Maps);
 
     /// <summary>Returns the time allowed for <paramref name="count"/> consecutive one-way messages.</summary>
-    private TimeSpan Ways(int count) => (_plan.MaxLatency * count) + TimeSpan.FromMilliseconds(20);
+    private TimeSpan Hops(int count) => (_plan.MaxLatency * count) + TimeSpan.FromMilliseconds(20);
 
     protected override string Describe() => string.Join("; ", _nodes.Select(node =>
         $"{node} {string.Join(' ', Maps.Select(map => $"{(node.Leads(map) ? "leads" : node.IsOnline(map) ? "online" : "offline")}:{node.Maps[map].Count}"))}"));
@@ -39,21 +39,21 @@ internal sealed partial class CalmWorld : NodeWorld
     {
         Log(_plan.ToString());
         var bootstrap = _plan.Contacts == Contacts.Bootstrap ? await StartAsync(_plan.Bootstrap) : null;
-        await BeginAsync();
-        await AgreeAsync();
-        await RestAsync();
+        await BootstrapAsync();
+        await ConvergeAsync();
+        await CheckIdleTrafficAsync();
         if (_plan.Voters == 0 || _plan.Nodes < (2 * _plan.Voters) - 1)
-            await WelcomeAsync();
+            await AddNodeAsync();
         await WriteRarelyAsync();
         if (_plan.Voters is 0 or 3)
-            await TroubleAsync();
+            await FailLeaderAsync();
         await Task.WhenAll(_nodes.ToArray().Select(StopAsync));
         if (bootstrap is not null)
             await bootstrap.DisposeAsync();
         await CheckNothingIsLeftAsync();
     }
 
-    private async Task BeginAsync()
+    private async Task BootstrapAsync()
     {
         SetObstacle();
         var starts = Task.WhenAll(Enumerable.Range(0, _plan.Nodes).Select(i => Spawn($"n{i} starts", async () =>
@@ -64,7 +64,7 @@ internal sealed partial class CalmWorld : NodeWorld
         })));
         var removal = Spawn("the obstacle goes", async () =>
         {
-            await DelayAsync(_plan.Obstacle == Obstacle.None ? TimeSpan.Zero : _plan.ObstacleLasts);
+            await DelayAsync(_plan.Obstacle == Obstacle.None ? TimeSpan.Zero : _plan.ObstacleDuration);
             Transports.Links.Heal();
             foreach (var other in Enumerable.Range(0, _plan.Nodes + 1))
                 Transports.Links.Set(CalmNode.HostOf(_plan.Nodes - 1), CalmNode.HostOf(other), null);
@@ -72,7 +72,7 @@ internal sealed partial class CalmWorld : NodeWorld
         while (!starts.IsCompleted || !removal.IsCompleted)
         {
             await DelayAsync(TimeSpan.FromMilliseconds(20));
-            JudgeBeginning(starts.IsCompleted);
+            CheckBootstrap(starts.IsCompleted);
         }
 
         if (_plan.Obstacle == Obstacle.None && _acknowledged.Count < _plan.Nodes * _plan.Maps)
@@ -85,7 +85,7 @@ internal sealed partial class CalmWorld : NodeWorld
         if (_plan.Obstacle == Obstacle.Split)
         {
             Faults.Count(FaultKind.Partition);
-            Transports.Links.Partition(hosts[.._plan.SecondPart], hosts[_plan.SecondPart..]);
+            Transports.Links.Partition(hosts[.._plan.SecondSideStart], hosts[_plan.SecondSideStart..]);
         }
         else if (_plan.Obstacle == Obstacle.Slow)
         {
@@ -95,9 +95,9 @@ internal sealed partial class CalmWorld : NodeWorld
         }
     }
 
-    private void JudgeBeginning(bool haveWritten)
+    private void CheckBootstrap(bool haveWritten)
     {
-        foreach (var node in _nodes.Where(n => Now < n.StartedAt + UsualWait && Maps.Any(n.Leads)))
+        foreach (var node in _nodes.Where(n => Now < n.StartedAt + NormalBootstrapTime && Maps.Any(n.Leads)))
         {
             // Any started node may have responded, unless its link is blocked.
             var unheard = _plan.ContactsOf(node.Index).Where(other => (other != _plan.Bootstrap && !_nodes.Exists(n => n.Index == other))
@@ -112,29 +112,29 @@ internal sealed partial class CalmWorld : NodeWorld
 
         // A node with no seed nodes and a fixed identity and address waits for incoming connections.
         var isExpected = _plan.Obstacle == Obstacle.None && (_plan.Nodes > 1 || _plan.Contacts == Contacts.Bootstrap);
-        if (isExpected && !haveWritten && Now > TimeSpan.FromSeconds(3.5) + Ways(30))
+        if (isExpected && !haveWritten && Now > TimeSpan.FromSeconds(3.5) + Hops(30))
             Fail("ready", $"the first writes still wait, though all have been heard. {Describe()}");
     }
 
     /// <summary>Checks that a joining node is soon online with all data, and that no leader changes.</summary>
-    private async Task WelcomeAsync()
+    private async Task AddNodeAsync()
     {
         var leaders = Leaders();
         Faults.Count(FaultKind.Join);
-        var newcomer = await OpenAsync(_plan.Bootstrap + 1);
-        await UntilAsync(() => Maps.All(newcomer.IsOnline), (TimeSpan.FromSeconds(3) + Ways(60)).TotalSeconds, "ready", "the newcomer is online");
-        if (Lacks(newcomer) || !Leaders().SequenceEqual(leaders))
+        var joiner = await OpenAsync(_plan.Bootstrap + 1);
+        await UntilAsync(() => Maps.All(joiner.IsOnline), (TimeSpan.FromSeconds(3) + Hops(60)).TotalSeconds, "ready", "the newcomer is online");
+        if (IsMissingWrites(joiner) || !Leaders().SequenceEqual(leaders))
             Fail("newcomer", $"it has begun anew, or disturbed the others. {Describe()}");
     }
 
     /// <summary>Waits until each map has one leader and every node has all acknowledged writes.</summary>
-    private async Task AgreeAsync()
+    private async Task ConvergeAsync()
     {
         var since = Now;
         await UntilAsync(
             () =>
             {
-                var agree = Leaders().Length == _plan.Maps && _nodes.All(n => !Lacks(n) && Maps.All(n.IsOnline));
+                var agree = Leaders().Length == _plan.Maps && _nodes.All(n => !IsMissingWrites(n) && Maps.All(n.IsOnline));
                 since = agree ? since : Now;
                 return Now - since > TimeSpan.FromSeconds(1);
             },
@@ -143,7 +143,7 @@ internal sealed partial class CalmWorld : NodeWorld
 
     private CalmNode[] Leaders() => [.. Maps.SelectMany(map => _nodes.Where(n => n.Leads(map)))];
 
-    private bool Lacks(CalmNode node) => _acknowledged.Exists(write => !node.Maps[write.Map].ContainsKey(write.Key));
+    private bool IsMissingWrites(CalmNode node) => _acknowledged.Exists(write => !node.Maps[write.Map].ContainsKey(write.Key));
 
     private async Task<bool> TryWriteAsync(CalmNode node, int map)
     {

@@ -14,10 +14,10 @@ internal sealed class CallLedger
     public void Submitted(ClusterNode node, ulong token, SubmitMode mode, string[] commands) =>
         _open.Add(token, new Call(node, mode, commands, 0));
 
-    public void Asked(ClusterNode node, ulong token, bool isStrong) =>
+    public void Queried(ClusterNode node, ulong token, bool isStrong) =>
         _open.Add(token, new Call(node, SubmitMode.Execute, [], isStrong && node.Settings.IsMajority ? _acknowledged.Count : 0));
 
-    public void Ended(ClusterNode node, CommandCompletion done)
+    public void Completed(ClusterNode node, CommandCompletion done)
     {
         if (!_open.Remove((ulong)done.Token, out var call) || !done.IsDone || call.Mode != SubmitMode.Execute)
             return;

@@ -11,7 +11,7 @@ namespace Mosaik.Simulation.Raft.Cluster;
 /// <summary>One process of a <see cref="RaftCluster"/>: a Raft core, its clock, and its recorded outputs.</summary>
 internal sealed class ClusterNode
 {
-    private const int Shown = 24;
+    private const int MaxCommandsShown = 24;
 
     private long _lastBond;
 
@@ -73,7 +73,7 @@ internal sealed class ClusterNode
     public ulong CheckedCommit { get; set; }
 
     /// <summary>The commands in the log, excluding protocol entries.</summary>
-    public IReadOnlyList<string> Commanded => [.. CommandsUpTo(Core.LogPosition.Index)];
+    public IReadOnlyList<string> LoggedCommands => [.. CommandsUpTo(Core.LogPosition.Index)];
 
     /// <summary>The committed commands, which the state machine's state must equal.</summary>
     public IReadOnlyList<string> CommittedCommands => [.. CommandsUpTo(Core.Committed.Index)];
@@ -82,7 +82,7 @@ internal sealed class ClusterNode
 
     public override string ToString() =>
         $"{Name}: {Core.Role} t{Core.Term} {(Core.Online ? "online" : "offline")} last {Core.LogPosition} "
-        + $"committed {Core.Committed.Index} [{(Commanded.Count > Shown ? "…," : "")}{string.Join(',', Commanded.TakeLast(Shown))}]";
+        + $"committed {Core.Committed.Index} [{(LoggedCommands.Count > MaxCommandsShown ? "…," : "")}{string.Join(',', LoggedCommands.TakeLast(MaxCommandsShown))}]";
 
     /// <summary>Reports a bond with a fresh number to the core. It replaces any bond with the same peer.</summary>
     public void BondUp(GroupMember member, bool isExtended, bool isVoter, BondTraits traits = BondTraits.None, MemberProfile profile = default)

@@ -42,7 +42,7 @@ internal enum InputKind
 internal readonly record struct ClusterInput(InputKind Kind)
 {
     /// <summary>The trace text of an input that is not a message.</summary>
-    public string? What { get; init; }
+    public string? Description { get; init; }
 
     /// <summary>The sender of a message, or the other end of a bond.</summary>
     public ClusterNode? From { get; init; }
@@ -74,7 +74,7 @@ internal readonly record struct ClusterInput(InputKind Kind)
     /// <summary>Formats the input as a trace line.</summary>
     public string Describe(ClusterNode node) => Kind == InputKind.Message
         ? $"{node.Name} <- {From!.Name} {(Message!.Length == 0 ? "nothing" : ((RaftMessageKind)Message[0]).ToString())}"
-        : $"{node.Name} {What}";
+        : $"{node.Name} {Description}";
 }
 
 /// <summary>An input and the action that passes it to the core.</summary>

@@ -10,7 +10,7 @@ namespace Mosaik.Simulation.Raft.Cluster;
 internal sealed class JournalMachine : IRaftMachine, ILargeState
 {
     private readonly List<string> _state = [];
-    private readonly List<(ulong Index, Term Term)> _places = [];
+    private readonly List<(ulong Index, Term Term)> _positions = [];
 
     public LeadershipPreference Preference { get; set; }
 
@@ -23,7 +23,7 @@ internal sealed class JournalMachine : IRaftMachine, ILargeState
     public IReadOnlyList<string> State => _state;
 
     /// <summary>The log position that the core passed with each applied command.</summary>
-    public IReadOnlyList<(ulong Index, Term Term)> Places => _places;
+    public IReadOnlyList<(ulong Index, Term Term)> Positions => _positions;
 
     public ILargeState LargeState => this;
 
@@ -42,22 +42,22 @@ internal sealed class JournalMachine : IRaftMachine, ILargeState
     {
         _state.Clear();
         _state.AddRange(other._state);
-        _places.Clear();
-        _places.AddRange(other._places);
+        _positions.Clear();
+        _positions.AddRange(other._positions);
     }
 
     /// <summary>The state as lines.</summary>
-    public string[] Save() => [.. _state.Select((command, i) => $"{_places[i].Index} {_places[i].Term.Value} {command}")];
+    public string[] Save() => [.. _state.Select((command, i) => $"{_positions[i].Index} {_positions[i].Term.Value} {command}")];
 
     /// <summary>Replaces the state by saved lines.</summary>
     public void Load(IEnumerable<string> lines)
     {
         _state.Clear();
-        _places.Clear();
+        _positions.Clear();
         foreach (var line in lines)
         {
             var parts = line.Split(' ', 3);
-            _places.Add((ulong.Parse(parts[0], CultureInfo.InvariantCulture), new Term(ulong.Parse(parts[1], CultureInfo.InvariantCulture))));
+            _positions.Add((ulong.Parse(parts[0], CultureInfo.InvariantCulture), new Term(ulong.Parse(parts[1], CultureInfo.InvariantCulture))));
             _state.Add(parts[2]);
         }
     }
@@ -77,7 +77,7 @@ internal sealed class JournalMachine : IRaftMachine, ILargeState
         foreach (var command in commands)
         {
             _state.Add(Decode(command.Span));
-            _places.Add((++index, context.Term));
+            _positions.Add((++index, context.Term));
         }
     }
 
@@ -86,7 +86,7 @@ internal sealed class JournalMachine : IRaftMachine, ILargeState
         if (!IsResettable)
             return false;
         _state.Clear();
-        _places.Clear();
+        _positions.Clear();
         Resets++;
         return true;
     }

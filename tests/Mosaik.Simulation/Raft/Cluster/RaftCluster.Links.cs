@@ -23,7 +23,7 @@ internal sealed partial class RaftCluster
     public Func<string, BondTraits> Traits { get; set; } = static _ => BondTraits.Reduction;
 
     /// <summary>Links with something to deliver, in a fixed order.</summary>
-    public IReadOnlyList<(string From, string To)> Loaded =>
+    public IReadOnlyList<(string From, string To)> PendingLinks =>
         [.. _links.Where(l => l.Value.Count > 0 && !_cut.Contains(l.Key)).Select(l => l.Key)];
 
     /// <summary>Messages delivered so far.</summary>
@@ -37,7 +37,7 @@ internal sealed partial class RaftCluster
     /// Creates a bond. In the same turn, <paramref name="b"/> may first receive a last message from the previous process of
     /// <paramref name="a"/>.
     /// </summary>
-    public void Bond(string a, string b, ClusterEvent? lastWord = null)
+    public void Bond(string a, string b, ClusterEvent? lastMessage = null)
     {
         var one = this[a];
         var other = this[b];
@@ -46,11 +46,11 @@ internal sealed partial class RaftCluster
         _links.Add((a, b), new Queue<byte[]>());
         _links.Add((b, a), new Queue<byte[]>());
         var isExtended = !one.IsPlain && !other.IsPlain;
-        Join(one, other, isExtended);
-        if (lastWord is { } word)
-            Turn(other, word, Joining(other, one, isExtended));
+        NotifyBondUp(one, other, isExtended);
+        if (lastMessage is { } message)
+            Turn(other, message, BondUpEvent(other, one, isExtended));
         else
-            Join(other, one, isExtended);
+            NotifyBondUp(other, one, isExtended);
     }
 
     /// <summary>Bonds every pair of the named nodes, or of all nodes if none are named.</summary>
@@ -69,8 +69,8 @@ internal sealed partial class RaftCluster
     {
         if (!RemoveLink(a, b))
             return;
-        Part(this[a], this[b], departed == this[b]);
-        Part(this[b], this[a], departed == this[a]);
+        NotifyBondDown(this[a], this[b], departed == this[b]);
+        NotifyBondDown(this[b], this[a], departed == this[a]);
     }
 
     /// <summary>All bonds of a node close on both sides.</summary>
@@ -97,12 +97,12 @@ internal sealed partial class RaftCluster
     /// <summary>Delivers the next messages of a link, even if the link is blocked.</summary>
     public void Deliver(string from, string to, int count = int.MaxValue)
     {
-        while (count-- > 0 && Arriving(from, to) is { } next)
+        while (count-- > 0 && DequeueEvent(from, to) is { } next)
             Turn(this[to], next);
     }
 
     /// <summary>Dequeues the next message of a link as an event for a turn. Returns null if there is none.</summary>
-    public ClusterEvent? Arriving(string from, string to)
+    public ClusterEvent? DequeueEvent(string from, string to)
     {
         if (!_links.TryGetValue((from, to), out var queue) || !queue.TryDequeue(out var message))
             return null;
@@ -113,10 +113,10 @@ internal sealed partial class RaftCluster
     }
 
     /// <summary>Reports that the first bytes of a message have arrived, while the rest is in flight.</summary>
-    public void Hear(string from, string to)
+    public void DeliverPartial(string from, string to)
     {
         var sender = this[from];
-        Turn(this[to], new ClusterEvent(new ClusterInput(InputKind.Bytes) { What = $"bytes of {from}", From = sender },
+        Turn(this[to], new ClusterEvent(new ClusterInput(InputKind.Bytes) { Description = $"bytes of {from}", From = sender },
             n => n.Core.OnBytesReceived(sender.Peer, n.Now, n.Effects)));
     }
 
@@ -126,7 +126,7 @@ internal sealed partial class RaftCluster
         const int MaxMessages = 1_000_000;
         for (var i = 0; i < MaxMessages; i++)
         {
-            var loaded = Loaded;
+            var loaded = PendingLinks;
             if (loaded.Count == 0)
                 return;
             foreach ((var from, var to) in loaded)
@@ -157,15 +157,15 @@ internal sealed partial class RaftCluster
     /// <summary>Queues a message that the test has crafted.</summary>
     public void Inject(string from, string to, byte[] message) => _links[(from, to)].Enqueue(message);
 
-    private static GroupMember Seen(ClusterNode peer, bool isExtended) =>
+    private static GroupMember MemberIdOf(ClusterNode peer, bool isExtended) =>
         isExtended ? peer.Member : new GroupMember(peer.Peer, Incarnation.None);
 
-    private void Join(ClusterNode node, ClusterNode peer, bool isExtended) => Turn(node, Joining(node, peer, isExtended));
+    private void NotifyBondUp(ClusterNode node, ClusterNode peer, bool isExtended) => Turn(node, BondUpEvent(node, peer, isExtended));
 
-    private ClusterEvent Joining(ClusterNode node, ClusterNode peer, bool isExtended) => new(
-        new ClusterInput(InputKind.BondUp) { What = $"bond {peer.Name}", From = peer },
+    private ClusterEvent BondUpEvent(ClusterNode node, ClusterNode peer, bool isExtended) => new(
+        new ClusterInput(InputKind.BondUp) { Description = $"bond {peer.Name}", From = peer },
         _ => node.BondUp(
-            Seen(peer, isExtended),
+            MemberIdOf(peer, isExtended),
             isExtended,
             peer.Settings.IsVoter,
             (Announces(node.Name) && Announces(peer.Name) ? BondTraits.AnnouncesDeparture | Traits(peer.Name) : BondTraits.None)
@@ -173,8 +173,8 @@ internal sealed partial class RaftCluster
                 | (node.Settings.UsesPreVote && peer.Settings.UsesPreVote ? BondTraits.PreVote : BondTraits.None),
             Announces(node.Name) && Announces(peer.Name) ? peer.Core.Profile : default));
 
-    private void Part(ClusterNode node, ClusterNode peer, bool hasDeparted) => Turn(node, new ClusterEvent(
-        new ClusterInput(InputKind.BondDown) { What = $"lost {peer.Name}", From = peer, HasDeparted = hasDeparted },
+    private void NotifyBondDown(ClusterNode node, ClusterNode peer, bool hasDeparted) => Turn(node, new ClusterEvent(
+        new ClusterInput(InputKind.BondDown) { Description = $"lost {peer.Name}", From = peer, HasDeparted = hasDeparted },
         n =>
         {
             n.Core.BondDown(peer.Peer, hasDeparted, n.Now, n.Effects);
@@ -194,7 +194,7 @@ internal sealed partial class RaftCluster
     }
 
     // A Rust member terminates its group if, during catch-up, it finds a gap in the entries that a leader sends in one term.
-    private void CheckUnbroken(ClusterNode leader, ClusterNode member, byte[] message)
+    private void CheckContiguous(ClusterNode leader, ClusterNode member, byte[] message)
     {
         if ((RaftMessageKind)message[0] != RaftMessageKind.AppendEntries || !AppendEntries.TryRead(message, false, out var entries))
             return;
@@ -224,7 +224,7 @@ internal sealed partial class RaftCluster
                     || !_links.TryGetValue((node.Name, other.Name), out var queue))
                     continue;
                 if (!isExtended)
-                    CheckUnbroken(node, other, message);
+                    CheckContiguous(node, other, message);
                 queue.Enqueue(message);
             }
         }
@@ -232,7 +232,7 @@ internal sealed partial class RaftCluster
         foreach (var done in effects.Commands)
         {
             node.Commands.Add((ulong)done.Token, done);
-            _ledger.Ended(node, done);
+            _ledger.Completed(node, done);
         }
 
         foreach (var done in effects.Queries)

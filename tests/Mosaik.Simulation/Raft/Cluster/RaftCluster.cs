@@ -69,7 +69,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         };
         _nodes[name] = node;
         _byPeer[node.Peer] = node;
-        Turn(node, new ClusterEvent(new ClusterInput(InputKind.Start) { What = "start" }, n => n.Core.Start(n.Now, n.Effects)));
+        Turn(node, new ClusterEvent(new ClusterInput(InputKind.Start) { Description = "start" }, n => n.Core.Start(n.Now, n.Effects)));
         if (!isYoung)
             node.Now += settings.BootstrapDelay + TimeSpan.FromTicks(1);
         return node;
@@ -107,20 +107,20 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     /// <summary>Submits a call and returns its token.</summary>
     public ulong Submit(string name, SubmitMode mode, params string[] commands)
     {
-        var call = Calling(name, mode, commands);
+        var call = SubmitEvent(name, mode, commands);
         Turn(this[name], call);
         return call.Input.Token;
     }
 
     /// <summary>Creates the event that submits a call, for use in a turn.</summary>
-    public ClusterEvent Calling(string name, SubmitMode mode, params string[] commands)
+    public ClusterEvent SubmitEvent(string name, SubmitMode mode, params string[] commands)
     {
         var token = ++_tokens;
         var encoded = commands.Select(JournalMachine.Encode).ToArray();
         _ledger.Submitted(this[name], token, mode, commands);
         var input = new ClusterInput(InputKind.Submit)
         {
-            What = $"{mode} {string.Join(',', commands)}",
+            Description = $"{mode} {string.Join(',', commands)}",
             Token = token,
             Mode = mode,
             Commands = commands,
@@ -136,11 +136,11 @@ internal sealed partial class RaftCluster(ulong seed = 1)
     public ulong Query(string name, bool isStrong, bool isUnknown = false)
     {
         var token = ++_tokens;
-        _ledger.Asked(this[name], token, isStrong);
+        _ledger.Queried(this[name], token, isStrong);
         var query = isUnknown ? JournalMachine.Encode("unknown") : default;
         var input = new ClusterInput(InputKind.Query)
         {
-            What = $"query strong={isStrong}{(isUnknown ? " unknown" : "")}",
+            Description = $"query strong={isStrong}{(isUnknown ? " unknown" : "")}",
             Token = token,
             IsStrong = isStrong,
             IsUnknown = isUnknown,
@@ -156,7 +156,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
             : null;
 
     /// <summary>Advances one node's clock and fires the timers that become due.</summary>
-    public void Pass(string name, TimeSpan time)
+    public void Advance(string name, TimeSpan time)
     {
         const int MaxTurns = 1000;
         var node = this[name];
@@ -168,7 +168,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
                 (node.Now, turns) = (node.Core.NextDeadline, 0);
             else if (++turns > MaxTurns)
                 throw new ClusterException($"{node}\nwakes for ever at {node.Now}.");
-            Turn(node, new ClusterEvent(new ClusterInput(InputKind.Timer) { What = "timer" }, AdvanceNode));
+            Turn(node, new ClusterEvent(new ClusterInput(InputKind.Timer) { Description = "timer" }, AdvanceNode));
         }
 
         node.Now = end;
@@ -180,11 +180,11 @@ internal sealed partial class RaftCluster(ulong seed = 1)
         var node = this[name];
         if (node.Core.ElectionDeadline > node.Now && node.Core.ElectionDeadline < TimeSpan.MaxValue)
             node.Now = node.Core.ElectionDeadline;
-        Turn(node, new ClusterEvent(new ClusterInput(InputKind.Timer) { What = "time-out" }, AdvanceNode));
+        Turn(node, new ClusterEvent(new ClusterInput(InputKind.Timer) { Description = "time-out" }, AdvanceNode));
     }
 
     /// <summary>Advances a node's clock by one heartbeat interval.</summary>
-    public void Heartbeat(string name) => Pass(name, this[name].Settings.HeartbeatInterval);
+    public void Heartbeat(string name) => Advance(name, this[name].Settings.HeartbeatInterval);
 
     /// <summary>Delivers everything and lets leaders heartbeat until nothing changes any more.</summary>
     public void Settle()
@@ -198,7 +198,7 @@ internal sealed partial class RaftCluster(ulong seed = 1)
                 return;
             before = now;
             foreach (var node in Nodes.Where(n => n.IsLeader || n.Core.IsCatchingUp).ToArray())
-                Pass(node.Name, node.Settings.HeartbeatInterval);
+                Advance(node.Name, node.Settings.HeartbeatInterval);
         }
 
         throw new ClusterException($"Nothing settles:\n{this}");
@@ -225,12 +225,12 @@ internal sealed partial class RaftCluster(ulong seed = 1)
 
     /// <summary>The node's tickets expire, or are renewed.</summary>
     public void Authorize(string name, bool isAuthorized) => Turn(this[name], new ClusterEvent(
-        new ClusterInput(InputKind.Tickets) { What = isAuthorized ? "tickets renewed" : "tickets expired", IsAuthorized = isAuthorized },
+        new ClusterInput(InputKind.Tickets) { Description = isAuthorized ? "tickets renewed" : "tickets expired", IsAuthorized = isAuthorized },
         n => n.Core.SetAuthorized(isAuthorized, n.Now, n.Effects)));
 
     /// <summary>Runs an arbitrary input and executes its effects.</summary>
     public void Step(ClusterNode node, string what, Action<ClusterNode> input) =>
-        Turn(node, new ClusterEvent(new ClusterInput(InputKind.Other) { What = what }, input));
+        Turn(node, new ClusterEvent(new ClusterInput(InputKind.Other) { Description = what }, input));
 
     /// <summary>Runs a batch of inputs and then executes their effects.</summary>
     public void Turn(ClusterNode node, params ReadOnlySpan<ClusterEvent> events)

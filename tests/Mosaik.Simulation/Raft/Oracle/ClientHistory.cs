@@ -54,7 +54,7 @@ internal sealed class ClientHistory
     /// <summary>Whether a call has completed successfully.</summary>
     public bool IsServed(ulong token) => _calls.TryGetValue(token, out var call) && call.IsServed;
 
-    public long AskedAt(ulong token) => _calls.TryGetValue(token, out var call) ? call.Begin : long.MaxValue;
+    public long StartStepOf(ulong token) => _calls.TryGetValue(token, out var call) ? call.Begin : long.MaxValue;
 
     /// <summary>Strong reads answered on a node by the input that was just handled.</summary>
     public IReadOnlyList<ulong> AnsweredNow(ClusterNode node)
@@ -121,7 +121,7 @@ internal sealed class ClientHistory
     }
 
     /// <summary>Checks the whole history against the final order of commands.</summary>
-    public void Judge(IReadOnlyList<string> final, bool isMajority)
+    public void Verify(IReadOnlyList<string> final, bool isMajority)
     {
         var position = new Dictionary<string, int>();
         for (var i = 0; i < final.Count; i++)
@@ -131,12 +131,12 @@ internal sealed class ClientHistory
         }
 
         foreach (var call in _calls.Values.Where(c => c.Mode is not null))
-            JudgeCommand(call, position, isMajority);
+            VerifyCommand(call, position, isMajority);
         if (isMajority)
-            JudgeOrder(final, position);
+            VerifyOrder(final, position);
     }
 
-    private static void JudgeCommand(Call call, Dictionary<string, int> position, bool isMajority)
+    private static void VerifyCommand(Call call, Dictionary<string, int> position, bool isMajority)
     {
         var isKept = call.Commands.All(position.ContainsKey);
         var isThere = call.Commands.Any(position.ContainsKey);
@@ -157,7 +157,7 @@ internal sealed class ClientHistory
             throw new InvariantViolationException("acknowledged", $"{commands} was acknowledged by {call.Node.Name} and is lost");
     }
 
-    private void JudgeOrder(IReadOnlyList<string> final, Dictionary<string, int> position)
+    private void VerifyOrder(IReadOnlyList<string> final, Dictionary<string, int> position)
     {
         // Each operation's position in the log: the range of a write, or the end of the prefix that a read saw.
         List<(long Begin, long End, int From, int To, string What)> seen = [];
@@ -258,7 +258,7 @@ internal readonly record struct OpenCall(ulong Token, long Begin, TimeSpan At, S
     /// <summary>Whether the query is one that the state machine does not support.</summary>
     public bool IsUnknown { get; init; }
 
-    public string What => Mode is { } mode ? $"{mode} {string.Join(',', Commands)}" : "query";
+    public string Description => Mode is { } mode ? $"{mode} {string.Join(',', Commands)}" : "query";
 
     public string? Last => Commands.LastOrDefault();
 

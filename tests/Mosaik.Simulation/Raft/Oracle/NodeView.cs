@@ -15,7 +15,7 @@ internal sealed class NodeView(ClusterNode node)
     public List<LogEntry> Log { get; } = [];
 
     /// <summary>The length of the log, excluding entries appended in the current turn.</summary>
-    public int Kept { get; set; }
+    public int RetainedLength { get; set; }
 
     /// <summary>Whether the current turn truncated the log.</summary>
     public bool IsTruncated { get; set; }
@@ -36,16 +36,16 @@ internal sealed class NodeView(ClusterNode node)
     public Dictionary<PeerId, TimeSpan> BondedAt { get; } = [];
 
     /// <summary>The partition side that each bonded leader reported in its last heartbeat.</summary>
-    public Dictionary<PeerId, PartitionSide?> Parts { get; } = [];
+    public Dictionary<PeerId, PartitionSide?> Sides { get; } = [];
 
     /// <summary>Whether the side of the leader that sent the latest message wins the merge (positive) or loses it (negative).</summary>
     public int Precedence { get; set; }
 
     /// <summary>Whether the node has ever had a bond without .NET extensions.</summary>
-    public bool HasMetPlain { get; private set; }
+    public bool HadPlainBond { get; private set; }
 
     /// <summary>The bonded voters that have reported a non-empty log.</summary>
-    public HashSet<PeerId> Founded { get; } = [];
+    public HashSet<PeerId> Bootstrapped { get; } = [];
 
     /// <summary>When each member's bond last closed, on the node's clock, and whether the member left gracefully.</summary>
     public Dictionary<GroupMember, (TimeSpan At, bool HasDeparted)> Losses { get; } = [];
@@ -53,10 +53,10 @@ internal sealed class NodeView(ClusterNode node)
     public bool IsAuthorized { get; set; } = true;
 
     /// <summary>Whether the node's term-1 entries came from a catch-up that has not yet identified their lineage.</summary>
-    public bool IsFoundingUnknown { get; set; }
+    public bool IsLineageUnknown { get; set; }
 
     /// <summary>The lineage that the node attributed its term-1 entries to before the current turn.</summary>
-    public UniqueId? Founding { get; set; }
+    public UniqueId? LineageId { get; set; }
 
     /// <summary>Whether the node needed a rollback that its state machine did not support.</summary>
     public bool HasDiverged { get; set; }
@@ -72,7 +72,7 @@ internal sealed class NodeView(ClusterNode node)
     public TimeSpan BroadcastAt { get; set; }
 
     /// <summary>The committed index in that broadcast.</summary>
-    public ulong Announced { get; set; }
+    public ulong AnnouncedCommit { get; set; }
 
     /// <summary>A leader's committed index at its last two heartbeats.</summary>
     public (ulong Last, ulong Previous) AtHeartbeat { get; set; }
@@ -81,10 +81,10 @@ internal sealed class NodeView(ClusterNode node)
     public bool IsTick { get; set; }
 
     /// <summary>When the node last reported too few members.</summary>
-    public TimeSpan ToldFewAt { get; set; } = TimeSpan.FromSeconds(-30);
+    public TimeSpan ReportedTooFewAt { get; set; } = TimeSpan.FromSeconds(-30);
 
     /// <summary>When the node last reported too many voters.</summary>
-    public TimeSpan ToldManyAt { get; set; } = TimeSpan.FromSeconds(-30);
+    public TimeSpan ReportedTooManyAt { get; set; } = TimeSpan.FromSeconds(-30);
 
     /// <summary>The reason for each voter removal that the node has proposed, by log position.</summary>
     public Dictionary<(ulong Index, Term Term), VoterRemoval> Removals { get; } = [];
@@ -121,13 +121,13 @@ internal sealed class NodeView(ClusterNode node)
     public bool HasCampaigned { get; set; }
 
     /// <summary>How often the node has stepped down because it is not in the voter set.</summary>
-    public int VainLeads { get; set; }
+    public int NonVoterStepDowns { get; set; }
 
     /// <summary>The terms of vote requests from non-voters, which cannot win, received while there may have been no leader.</summary>
-    public HashSet<Term> Asked { get; } = [];
+    public HashSet<Term> NonVoterTerms { get; } = [];
 
     /// <summary>The highest such term received while there was certainly no leader. The node's next candidacy must exceed it.</summary>
-    public Term Outrun { get; set; }
+    public Term TermToExceed { get; set; }
 
     /// <summary>Terms in which this process has asked for votes.</summary>
     public HashSet<Term> Campaigns { get; } = [];
@@ -139,7 +139,7 @@ internal sealed class NodeView(ClusterNode node)
     public Candidacy? Candidacy { get; set; }
 
     /// <summary>The externally visible state of the node's catch-up.</summary>
-    public FetchBook Fetches { get; } = new();
+    public FetchTracker Fetches { get; } = new();
 
     /// <summary>The last index and size of the leader's entries that are buffered during catch-up, or null if unknown.</summary>
     public (ulong End, long Bytes)? Buffered { get; set; }
@@ -168,7 +168,7 @@ internal sealed class NodeView(ClusterNode node)
     public HashSet<PeerId> Replaced { get; } = [];
 
     /// <summary>The local and forwarded commands that arrived in the current turn, in order.</summary>
-    public List<string> Called { get; } = [];
+    public List<string> Submitted { get; } = [];
 
     /// <summary>The command counts of the calls in the current turn.</summary>
     public HashSet<int> CallSizes { get; } = [];
@@ -179,7 +179,7 @@ internal sealed class NodeView(ClusterNode node)
     public LogCursor Last => Log.Count == 0 ? LogCursor.Zero : new LogCursor(Log[^1].Term, new LogIndex((ulong)Log.Count));
 
     /// <summary>The configuration entries in the log.</summary>
-    public List<(ulong Index, ConfigEntry Entry)> Rosters { get; } = [];
+    public List<(ulong Index, ConfigEntry Entry)> ConfigEntries { get; } = [];
 
     /// <summary>Whether both sides of the bond with a peer support the .NET message extensions.</summary>
     public bool IsExtended(ClusterNode peer) => !Node.IsPlain && !peer.IsPlain;
@@ -188,42 +188,42 @@ internal sealed class NodeView(ClusterNode node)
     public bool IsPlainTo(PeerId peer) => Bonds.TryGetValue(peer, out var bond) && bond.Member.Incarnation == Incarnation.None;
 
     /// <summary>Returns a peer's member id as this node sees it. A plain bond carries no incarnation.</summary>
-    public GroupMember Seen(ClusterNode peer) => IsExtended(peer) ? peer.Member : new GroupMember(peer.Peer, Incarnation.None);
+    public GroupMember MemberIdOf(ClusterNode peer) => IsExtended(peer) ? peer.Member : new GroupMember(peer.Peer, Incarnation.None);
 
     public bool IsBonded(GroupMember member) => Bonds.TryGetValue(member.PeerId, out var bond) && bond.Member == member;
 
     /// <summary>Whether the node already follows the given leader in the given term.</summary>
     public bool Follows(ClusterNode leader, Term term) =>
-        Role == RaftRole.Follower && Leader is not null && Accepted == Seen(leader) && Term == term;
+        Role == RaftRole.Follower && Leader is not null && Accepted == MemberIdOf(leader) && Term == term;
 
     /// <summary>Whether the node is a leader, or follows a leader other than the given one.</summary>
-    public bool HasOther(ClusterNode leader) =>
-        Role == RaftRole.Leader || (Role == RaftRole.Follower && Leader is not null && Accepted != Seen(leader));
+    public bool HasOtherLeader(ClusterNode leader) =>
+        Role == RaftRole.Leader || (Role == RaftRole.Follower && Leader is not null && Accepted != MemberIdOf(leader));
 
     /// <summary>Whether the given leader claims a term in which the node already has a different leader.</summary>
-    public bool IsRival(ClusterNode leader, Term term) => Term == term && HasOther(leader);
+    public bool IsRival(ClusterNode leader, Term term) => Term == term && HasOtherLeader(leader);
 
     public bool IsPresent(GroupMember member) => member == Node.Member || IsBonded(member);
 
     public void Truncate(int count)
     {
         Log.RemoveRange(count, Log.Count - count);
-        Rosters.RemoveAll(r => r.Index > (ulong)count);
+        ConfigEntries.RemoveAll(r => r.Index > (ulong)count);
     }
 
     public void Append(LogEntry entry)
     {
         Log.Add(entry);
         if (Node.Settings.IsMajority && ConfigEntry.IsConfigEntry(entry.Bytes.Span)
-            && ConfigEntry.TryRead(entry.Bytes.Span, Node.Settings.Voters, out var roster))
-            Rosters.Add(((ulong)Log.Count, roster!));
+            && ConfigEntry.TryRead(entry.Bytes.Span, Node.Settings.Voters, out var config))
+            ConfigEntries.Add(((ulong)Log.Count, config!));
     }
 
     /// <summary>Returns the voter set and index of the last configuration entry at or below an index, or null before bootstrap.</summary>
-    public (VoterSet VoterSet, ulong Index)? RosterAt(ulong index)
+    public (VoterSet VoterSet, ulong Index)? VoterSetAt(ulong index)
     {
-        var at = Rosters.FindLastIndex(r => r.Index <= index);
-        return at < 0 ? null : (Rosters[at].Entry.VoterSet, Rosters[at].Index);
+        var at = ConfigEntries.FindLastIndex(r => r.Index <= index);
+        return at < 0 ? null : (ConfigEntries[at].Entry.VoterSet, ConfigEntries[at].Index);
     }
 
     /// <summary>Records a new bond, which replaces any bond with the peer's previous process.</summary>
@@ -232,18 +232,18 @@ internal sealed class NodeView(ClusterNode node)
         if (Bonds.ContainsKey(peer.Peer))
             Replaced.Add(peer.Peer);
         Unbond(peer.Peer, hasDeparted: false);
-        Losses.Remove(Seen(peer));
-        Bonds[peer.Peer] = (Seen(peer), peer.Settings.IsVoter);
+        Losses.Remove(MemberIdOf(peer));
+        Bonds[peer.Peer] = (MemberIdOf(peer), peer.Settings.IsVoter);
         BondedAt[peer.Peer] = Node.Now;
-        HasMetPlain |= !IsExtended(peer);
+        HadPlainBond |= !IsExtended(peer);
     }
 
     public void Unbond(PeerId peer, bool hasDeparted)
     {
         if (!Bonds.Remove(peer, out var gone))
             return;
-        Founded.Remove(peer);
-        Parts.Remove(peer);
+        Bootstrapped.Remove(peer);
+        Sides.Remove(peer);
         Fetches.Forget(peer);
         HeardFrom.RemoveAll(h => h.Leader == peer);
         foreach (var key in Ends.Keys.Where(k => k.Leader == peer).ToArray())
@@ -257,7 +257,7 @@ internal sealed class NodeView(ClusterNode node)
         Candidacy?.Committee.Remove(gone.Member);
         foreach (var read in Candidacy?.Reads.Keys.Where(r => r.Asker == peer).ToArray() ?? [])
             Candidacy!.Reads.Remove(read);   // not null, because keys were found
-        if (RosterAt(ulong.MaxValue)?.VoterSet.Contains(gone.Member) == true)
+        if (VoterSetAt(ulong.MaxValue)?.VoterSet.Contains(gone.Member) == true)
         {
             Losses[gone.Member] = (Node.Now, hasDeparted);
             return;
@@ -269,7 +269,7 @@ internal sealed class NodeView(ClusterNode node)
     /// <summary>Discards the responses of absent members whose removal has just committed. They must respond again to be counted.</summary>
     public void ForgetRemoved(ulong committed)
     {
-        foreach ((var index, var entry) in Rosters)
+        foreach ((var index, var entry) in ConfigEntries)
         {
             if (index > Committed.Index.Value && index <= committed && entry.Change == ConfigChangeKind.Remove && !IsPresent(entry.Subject))
                 ForgetAnswers(entry.Subject);

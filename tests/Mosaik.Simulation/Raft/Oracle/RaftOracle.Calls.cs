@@ -10,20 +10,20 @@ namespace Mosaik.Simulation.Raft.Oracle;
 // Checks the outcomes of commands and queries, and the responses sent to other members.
 internal sealed partial class RaftOracle
 {
-    private const int LeaderRequests = 2;
+    private const int MaxRequestsToLeader = 2;
 
     // Forwarded commands that are not yet acknowledged, by receiver, sender and request id.
     private readonly Dictionary<(ClusterNode Node, PeerId Asker, ulong Request), string[]> _forwardedCommands = [];
 
     // When each node last received entries or a response. Such progress extends the timeouts of its calls.
-    private readonly Dictionary<ClusterNode, TimeSpan> _movedAt = [];
+    private readonly Dictionary<ClusterNode, TimeSpan> _lastProgressAt = [];
 
     private void NoteForward(NodeView view, ClusterNode from, ForwardMessage? message)
     {
         if (message is ForwardMessage.CommandAck or ForwardMessage.QueryResponse)
-            _movedAt[view.Node] = view.Node.Now;
-        else if (message is ForwardMessage.Command call && view.Candidacy is { ElectedAtIndex: not null } led && call.Term == led.Term)
-            led.HeardAt[view.Seen(from)] = view.Node.Now;
+            _lastProgressAt[view.Node] = view.Node.Now;
+        else if (message is ForwardMessage.Command call && view.Candidacy is { ElectedAtIndex: not null } leadership && call.Term == leadership.Term)
+            leadership.HeardAt[view.MemberIdOf(from)] = view.Node.Now;
     }
 
     private void CheckCalls(NodeView view, in ClusterInput input, int inputs)
@@ -33,15 +33,15 @@ internal sealed partial class RaftOracle
         if (inputs == 1 && input.Kind is InputKind.Submit)
             CheckSubmitted(view, input);
         else if (inputs == 1 && input.Kind is InputKind.Query)
-            CheckAsked(view, input);
+            CheckQuery(view, input);
         else if (inputs == 1 && input.Kind == InputKind.Message && (RaftMessageKind)input.Message![0] == RaftMessageKind.Forward)
             CheckForwarded(view, input);
-        var hasLeft = view.Term != core.Term || (view.Leader is not null && view.Leader != core.Leader);
+        var leaderChanged = view.Term != core.Term || (view.Leader is not null && view.Leader != core.Leader);
 
         // Within one turn a leader may be lost and found again.
-        var hasLost = hasLeft || (inputs > 1 && node.Events.Skip(view.Events).OfType<RaftEvent.LeaderLost>().Any());
+        var hasLost = leaderChanged || (inputs > 1 && node.Events.Skip(view.Events).OfType<RaftEvent.LeaderLost>().Any());
         foreach ((_, var done) in node.Commands)
-            CheckEnded(view, done, hasLost);
+            CheckCompletion(view, done, hasLost);
         foreach ((var token, var done) in node.Queries)
         {
             if (done.Outcome == QueryOutcome.Failed && History.Find(token) is { IsUnknown: true })
@@ -54,10 +54,10 @@ internal sealed partial class RaftOracle
         {
             if (open.Begin > view.TurnBegan || node.Commands.ContainsKey(open.Token) || node.Queries.ContainsKey(open.Token))
                 continue;
-            Require(!hasLeft, "call-outcome", view, $"keeps the call {open.What} under another leader than it was made under");
-            Require(core.State != RaftState.Diverged, "DIVERGED", view, $"keeps the call {open.What}");
-            if (input.Kind == InputKind.Timer && open.Timeout(node.Settings) is { } most)
-                Require(node.Now < Later(open.At, _movedAt.GetValueOrDefault(node, open.At)) + most, "calls-end", view, $"lets the call {open.What} wait for ever");
+            Require(!leaderChanged, "call-outcome", view, $"keeps the call {open.Description} under another leader than it was made under");
+            Require(core.State != RaftState.Diverged, "DIVERGED", view, $"keeps the call {open.Description}");
+            if (input.Kind == InputKind.Timer && open.Timeout(node.Settings) is { } max)
+                Require(node.Now < Later(open.At, _lastProgressAt.GetValueOrDefault(node, open.At)) + max, "calls-end", view, $"lets the call {open.Description} wait for ever");
         }
     }
 
@@ -76,13 +76,13 @@ internal sealed partial class RaftOracle
         var isDone = view.Node.Commands.TryGetValue(input.Token, out var done);
         if (expected is { } reason)
             Require(isDone && done.Failure == new CommandFailure(OfflineOutcome.NotSubmitted, reason), "CALL", view,
-                $"ends {input.What} with {(isDone ? done.Failure : "nothing")}, not {expected}");
+                $"ends {input.Description} with {(isDone ? done.Failure : "nothing")}, not {expected}");
         else
             Require(!isDone || (view.Role == RaftRole.Leader && done.Failure is null or { Outcome: OfflineOutcome.Unknown }), "CALL", view,
-                $"ends {input.What} at once with {done.Failure}");
+                $"ends {input.Description} at once with {done.Failure}");
     }
 
-    private void CheckAsked(NodeView view, in ClusterInput input)
+    private void CheckQuery(NodeView view, in ClusterInput input)
     {
         var isLocal = !input.IsStrong || (view.Role == RaftRole.Leader && !isMajority);
         var isServed = view.Role == RaftRole.Leader
@@ -125,12 +125,12 @@ internal sealed partial class RaftOracle
         switch (ForwardMessage.Read(input.Message, true))
         {
             case ForwardMessage.Command { Term: { } meant } when meant != view.Term:
-                Require(view.Log.Count == view.Kept, "CALL", view, $"appends what was meant for the leader of term {meant}");
+                Require(view.Log.Count == view.RetainedLength, "CALL", view, $"appends what was meant for the leader of term {meant}");
                 break;
             case ForwardMessage.Command { RequestId: { } id } command:
                 string[] commands = [.. command.Commands.Select(c => JournalMachine.Decode(c.Span))];
                 _forwardedCommands[(view.Node, input.From!.Peer, id)] = commands;
-                Require(!leads || view.Log.Count - view.Kept >= commands.Length, "CALL", view, $"does not append {commands[0]}, forwarded to it");
+                Require(!leads || view.Log.Count - view.RetainedLength >= commands.Length, "CALL", view, $"does not append {commands[0]}, forwarded to it");
                 Require(!leads || HasForwarded(view, m => m is ForwardMessage.CommandAck ack && ack.RequestId == id), "CALL", view,
                     $"does not acknowledge {commands[0]}, forwarded to it");
                 break;
@@ -142,8 +142,8 @@ internal sealed partial class RaftOracle
         }
     }
 
-    private static bool HasForwarded(NodeView view, Predicate<ForwardMessage> isIt) => view.Outbox.Any(
-        o => (RaftMessageKind)o.Message[0] == RaftMessageKind.Forward && ForwardMessage.Read(o.Message, true) is { } message && isIt(message));
+    private static bool HasForwarded(NodeView view, Predicate<ForwardMessage> matches) => view.Outbox.Any(
+        o => (RaftMessageKind)o.Message[0] == RaftMessageKind.Forward && ForwardMessage.Read(o.Message, true) is { } message && matches(message));
 
     // Checks the leader's responses to forwarded calls. Called from CheckOutbox.
     private void CheckForwardAnswer(NodeView view, PeerId to, byte[] message)
@@ -167,11 +167,11 @@ internal sealed partial class RaftOracle
         }
     }
 
-    private void CheckEnded(NodeView view, in CommandCompletion done, bool hasLeft)
+    private void CheckCompletion(NodeView view, in CommandCompletion done, bool leaderChanged)
     {
         if (History.Find((ulong)done.Token) is not { } call)
             return;
-        OfflineOutcome? told = done.Failure?.Reason switch
+        OfflineOutcome? expectedOutcome = done.Failure?.Reason switch
         {
             null => null,
             OfflineReason.Overwritten when view.Node.Settings.IsMajority && done.Assigned?.End <= view.Node.Core.Committed.Index =>
@@ -180,23 +180,23 @@ internal sealed partial class RaftOracle
                 OfflineOutcome.NotSubmitted,
             _ => OfflineOutcome.Unknown,
         };
-        Require(done.Failure?.Outcome == told, "CALL", view, $"ends {call.What} with {done.Failure}");
+        Require(done.Failure?.Outcome == expectedOutcome, "CALL", view, $"ends {call.Description} with {done.Failure}");
         if (call.Begin > view.TurnBegan)
             return;
         var node = view.Node;
         var isExplained = done.Failure?.Reason switch
         {
-            OfflineReason.LeadershipLost => hasLeft || view.Role != node.Core.Role || node.Core.State == RaftState.Diverged,
+            OfflineReason.LeadershipLost => leaderChanged || view.Role != node.Core.Role || node.Core.State == RaftState.Diverged,
             OfflineReason.ForwardTimeout => node.Now >= call.At + node.Settings.ForwardTimeout,
             OfflineReason.Overwritten => view.IsTruncated || view.Committed != node.Core.Committed,
             null => true,
             _ => false,
         };
-        Require(isExplained, "CALL", view, $"ends {call.What} with {done.Failure}, for which there is no reason");
+        Require(isExplained, "CALL", view, $"ends {call.Description} with {done.Failure}, for which there is no reason");
         if (done is { Failure.Outcome: OfflineOutcome.Lost, Assigned: { } range } && range.End.Value <= (ulong)view.Log.Count)
-            Require(CommandOf(view.Log[(int)range.End.Value - 1]) != call.Last, "CALL", view, $"says that {call.What} is lost, and has it");
+            Require(CommandOf(view.Log[(int)range.End.Value - 1]) != call.Last, "CALL", view, $"says that {call.Description} is lost, and has it");
         if (done is { IsDone: true, Assigned: { } place } && call.Mode == SubmitMode.Feed && node.Core.Role == RaftRole.Leader)
-            Require(CommandOf(view.Log[(int)place.End.Value - 1]) == call.Last, "own-entry", view, $"says that {call.What} is at {place}");
+            Require(CommandOf(view.Log[(int)place.End.Value - 1]) == call.Last, "own-entry", view, $"says that {call.Description} is at {place}");
     }
 
     // Requests and answers of log replay stay within their bounds.
@@ -212,7 +212,7 @@ internal sealed partial class RaftOracle
                 case ReplayMessage.FetchRequest request:
                     asked[peer] = asked.GetValueOrDefault(peer) + 1;
                     Require(request.Range.Count <= (ulong)view.Node.Settings.ReplayBatchSize, "limits", view, $"asks for {request.Range} at once");
-                    Require(view.Inputs > 1 || asked[peer] <= (peer == view.Node.Core.Leader ? LeaderRequests : 1), "limits", view, "asks one member too much at once");
+                    Require(view.Inputs > 1 || asked[peer] <= (peer == view.Node.Core.Leader ? MaxRequestsToLeader : 1), "limits", view, "asks one member too much at once");
                     break;
                 case ReplayMessage.FetchResponse { Entries.Count: > 0 } answer:
                     CheckServed(view, answer, view.IsPlainTo(peer));

@@ -40,7 +40,7 @@ internal sealed partial class RaftOracle
                     break;
                 }
 
-                var expected = Serving(view, asked);
+                var expected = ExpectedRange(view, asked);
                 var served = answers.OfType<ReplayMessage.FetchResponse>().FirstOrDefault()?.Range;
                 Require(served == expected, "serving", view, $"serves {from.Name} {served?.ToString() ?? "nothing"} of {asked}, not {expected}");
                 break;
@@ -51,19 +51,19 @@ internal sealed partial class RaftOracle
     // permanently.
     private static void CheckServingPlain(NodeView view, ClusterNode from, LogRange asked, ReplayMessage[] answers)
     {
-        var has = view.Role == RaftRole.Leader ? (ulong)view.Kept : view.Online ? view.Committed.Index.Value : 0;
+        var lastServable = view.Role == RaftRole.Leader ? (ulong)view.RetainedLength : view.Online ? view.Committed.Index.Value : 0;
         var end = Math.Min(asked.End.Value, asked.Start.Value + (ulong)view.Node.Settings.ReplayBatchSize - 1);
-        LogRange? expected = asked.Start.IsZero || end > has ? null : LogRange.Of(asked.Start.Value, end);
+        LogRange? expected = asked.Start.IsZero || end > lastServable ? null : LogRange.Of(asked.Start.Value, end);
         var served = answers.OfType<ReplayMessage.FetchResponse>().FirstOrDefault()?.Range;
         Require(served == expected, "PLAIN", view, $"serves {from.Name} {served?.ToString() ?? "nothing"} of {asked}, not {expected}");
     }
 
-    private static LogRange Serving(NodeView view, LogRange asked)
+    private static LogRange ExpectedRange(NodeView view, LogRange asked)
     {
         var settings = view.Node.Settings;
-        var has = view.Role == RaftRole.Leader ? (ulong)view.Kept : view.Online ? view.Committed.Index.Value : 0;
+        var lastServable = view.Role == RaftRole.Leader ? (ulong)view.RetainedLength : view.Online ? view.Committed.Index.Value : 0;
         var start = Math.Max(asked.Start.Value, 1);
-        var end = Math.Min(Math.Min(asked.End.Value, has), start + (ulong)settings.ReplayBatchSize - 1);
+        var end = Math.Min(Math.Min(asked.End.Value, lastServable), start + (ulong)settings.ReplayBatchSize - 1);
         var next = start;
         for (long bytes = 0; next <= end; next++)
         {
@@ -91,7 +91,7 @@ internal sealed partial class RaftOracle
         }
 
         if (inputs > 1 || core.Leader != view.Leader || core.Term != view.Term)
-            view.Fetches.Renew();
+            view.Fetches.Restart();
         var now = view.Node.Now;
         if (input.Kind == InputKind.Timer)
             view.Fetches.Expire(now, view.Node.Settings.ReplayFetchTimeout);
@@ -102,7 +102,7 @@ internal sealed partial class RaftOracle
             if (inputs == 1 && peer != core.Leader)
             {
                 Require(view.Fetches.IsOffered(peer, request.Range), "CATCH-UP", view, $"asks {peer} for {request.Range}, which it has not offered");
-                Require(!view.Fetches.Rests(peer, now), "CATCH-UP", view, $"asks {peer}, which has not answered in time");
+                Require(!view.Fetches.IsBackingOff(peer, now), "CATCH-UP", view, $"asks {peer}, which has not answered in time");
             }
 
             var isFirst = inputs == 1 && view.IsPlainTo(peer) && !view.Fetches.HasAnswer;
@@ -112,7 +112,7 @@ internal sealed partial class RaftOracle
 
         // A catch-up must not stay idle. It must send a new request soon after an empty response, a timeout or a closed bond.
         var idle = view.Fetches.IdleFor(now, view.Node.Settings.ReplayFetchTimeout);
-        Require(input.Kind != InputKind.Timer || idle <= AskAgain, "CATCH-UP", view, $"has asked nobody for {idle}, and is behind");
+        Require(input.Kind != InputKind.Timer || idle <= FetchRetryInterval, "CATCH-UP", view, $"has asked nobody for {idle}, and is behind");
         CheckBuffered(view, input, inputs);
     }
 
@@ -131,13 +131,13 @@ internal sealed partial class RaftOracle
             || !AppendEntries.TryRead(input.Message, view.IsExtended(input.From!), out var entries)
             || entries.Term != view.Node.Core.Term || input.From!.Peer != view.Node.Core.Leader)
             return;
-        var most = view.Node.Settings.MaxBufferedBytes;
+        var max = view.Node.Settings.MaxBufferedBytes;
         long size = entries.Entries.Size;
         var isRunning = view.IsCatchingUp && view.Follows(input.From, entries.Term);
         if (!isRunning || view.Buffered is not null)
         {
-            var fits = isRunning && view.Buffered is { } kept && kept.End == entries.Previous.Index.Value && kept.Bytes + size <= most;
-            var expected = fits ? view.Buffered!.Value.Bytes + size : size <= most ? size : 0;   // not null if fits is true
+            var fits = isRunning && view.Buffered is { } kept && kept.End == entries.Previous.Index.Value && kept.Bytes + size <= max;
+            var expected = fits ? view.Buffered!.Value.Bytes + size : size <= max ? size : 0;   // not null if fits is true
             Require(BytesBufferedBy(replay) == expected, "CATCH-UP", view, $"keeps {BytesBufferedBy(replay)} bytes of its leader, not {expected}");
         }
 

@@ -27,7 +27,7 @@ internal sealed partial class RaftOracle
             CheckTruncation(view, (ulong)same + 1);
         for (var i = view.Divergences; i < node.Divergences.Count; i++)
             CheckDivergence(view, node.Divergences[i]);
-        view.Kept = same;
+        view.RetainedLength = same;
         view.Removed.Clear();
         view.Removed.UnionWith(view.Log.Skip(same).Select(CommandOf).OfType<string>());
         view.Truncate(same);
@@ -37,7 +37,7 @@ internal sealed partial class RaftOracle
             CheckAppended(view, (ulong)i + 1, entry);
             view.Append(entry);
             if (isMajority && ConfigEntry.IsConfigEntry(entry.Bytes.Span))
-                CheckRoster(view, (ulong)i + 1);
+                CheckConfigChange(view, (ulong)i + 1);
         }
     }
 
@@ -51,11 +51,11 @@ internal sealed partial class RaftOracle
         Require(!stillLeads, "leaders-log", view, $"changes its own log at {at} while it leads");
 
         // If the lineage is unknown, entries after the compared range are truncated too.
-        var isComparable = isMajority || view.Log[0].Term != Term.One || (view.Founding is not null && !HasPlain);
+        var isComparable = isMajority || view.Log[0].Term != Term.One || (view.LineageId is not null && !HasPlain);
         // If the entry was replaced, the replacement came from the leader of an earlier term in the same turn.
         isComparable &= at > node.Core.LogPosition.Index.Value;
         if (isComparable && LeaderOf(view, node.Core.Leader) is { } leader && at <= (ulong)leader.Log.Count
-            && (isMajority || view.Log[0].Term != Term.One || view.Founding == leader.Node.Core.BootstrapLineage))
+            && (isMajority || view.Log[0].Term != Term.One || view.LineageId == leader.Node.Core.BootstrapLineage))
             Require(!IsSame(view.Log[(int)at - 1], leader.Log[(int)at - 1]), "log-matching", view, $"throws entry {at} away, which is that of its leader");
         if (at > view.Committed.Index.Value)
             return;
@@ -63,21 +63,21 @@ internal sealed partial class RaftOracle
         Require(node.Divergences.Count > view.Divergences, "rewind", view, $"takes back {at} to {view.Committed} silently");
         Require(node.Machine.Resets > view.Resets || node.Core.State == RaftState.Diverged, "rewind", view,
             $"takes back {at} and keeps its state");
-        var told = node.Divergences[view.Divergences];
-        Require(told.From == view.Committed && told.To.Index.Value == at - 1, "rewind", view,
-            $"takes back {at} to {view.Committed} and says {told.From} to {told.To}");
+        var reported = node.Divergences[view.Divergences];
+        Require(reported.From == view.Committed && reported.To.Index.Value == at - 1, "rewind", view,
+            $"takes back {at} to {view.Committed} and says {reported.From} to {reported.To}");
         History.Reverted(node, at);
     }
 
     // A rollback may remove only entries that the leader lacks, and must report all of them.
-    private void CheckDivergence(NodeView view, RaftDivergence told)
+    private void CheckDivergence(NodeView view, RaftDivergence reported)
     {
-        var kept = (int)told.To.Index.Value;
-        var lost = view.Log.Take((int)told.From.Index.Value).Skip(kept);
-        Require(told.Lost.Count == (int)told.From.Index.Value - kept && told.Lost.Zip(lost).All(l => IsSame(l.First, l.Second)), "rewind",
-            view, $"takes back {told.To} to {told.From} and names {told.Lost.Count} entries, not those that it had");
-        Require(told.To.Term == (kept == 0 ? Term.Zero : view.Log[kept - 1].Term), "rewind", view, $"goes back to {told.To}");
-        if (LeaderOf(view, told.Leader) is { } theirs)
+        var kept = (int)reported.To.Index.Value;
+        var lost = view.Log.Take((int)reported.From.Index.Value).Skip(kept);
+        Require(reported.Lost.Count == (int)reported.From.Index.Value - kept && reported.Lost.Zip(lost).All(l => IsSame(l.First, l.Second)), "rewind",
+            view, $"takes back {reported.To} to {reported.From} and names {reported.Lost.Count} entries, not those that it had");
+        Require(reported.To.Term == (kept == 0 ? Term.Zero : view.Log[kept - 1].Term), "rewind", view, $"goes back to {reported.To}");
+        if (LeaderOf(view, reported.Leader) is { } theirs)
             Require(kept >= theirs.Log.Count || !IsSame(view.Log[kept], theirs.Log[kept]), "rewind", view,
                 $"takes back entry {kept + 1}, which is that of its leader");
     }
@@ -93,16 +93,16 @@ internal sealed partial class RaftOracle
             $"appends term {entry.Term} behind {previous} at {index}");
         if (CommandOf(entry) is { } command)
             Require(History.IsSubmitted(command), "own-entry", view, $"has {command} at {index}, which nobody submitted");
-        NoteFounding(view, index, entry);
+        NoteLineage(view, index, entry);
         UniqueId? lineage = null;
         if (!isMajority && entry.Term == Term.One)
         {
             lineage = view.Node.Core.BootstrapLineage;
-            if (lineage is null || IsOfPlain(lineage.Value))
+            if (lineage is null || IsPlainLineage(lineage.Value))
                 return;
         }
 
-        if (!IsWithinBudget || (HasPlain && SharedTerms.Contains(entry.Term)))
+        if (!IsWithinFaultTolerance || (HasPlain && SharedTerms.Contains(entry.Term)))
             return;
         if (!_entries.TryGetValue((index, entry.Term, lineage), out var known))
             _entries.Add((index, entry.Term, lineage), (entry, previous));
@@ -112,7 +112,7 @@ internal sealed partial class RaftOracle
     }
 
     // A plain bond carries no incarnation, so a peer that bootstraps again after a restart reuses its earlier lineage.
-    private bool IsOfPlain(UniqueId lineage) =>
+    private bool IsPlainLineage(UniqueId lineage) =>
         HasPlain && cluster.Nodes.Any(node => Lineage.Of(new GroupMember(node.Peer, Incarnation.None)) == lineage);
 
     private void CheckCommit(NodeView view, in ClusterInput input)
@@ -126,7 +126,7 @@ internal sealed partial class RaftOracle
         if (node.Core.State == RaftState.Diverged)
         {
             // A diverged node must keep its log and committed index unchanged, and stay offline.
-            var isSame = !view.HasDiverged || (!view.IsTruncated && view.Kept == view.Log.Count && view.Divergences == node.Divergences.Count);
+            var isSame = !view.HasDiverged || (!view.IsTruncated && view.RetainedLength == view.Log.Count && view.Divergences == node.Divergences.Count);
             Require(isSame && committed == view.Committed.Index.Value && !node.Core.Online, "DIVERGED", view, "cannot be rebuilt and goes on");
             return;
         }
@@ -140,7 +140,7 @@ internal sealed partial class RaftOracle
             CheckLeaderCommit(view, committed);
         else
             CheckFollowerCommit(view, committed, input);
-        if (!isMajority || !IsWithinBudget)
+        if (!isMajority || !IsWithinFaultTolerance)
             return;
         for (var i = from + 1; i <= committed; i++)
         {
@@ -154,20 +154,20 @@ internal sealed partial class RaftOracle
 
     private void CheckLeaderCommit(NodeView view, ulong committed)
     {
-        if (view.Candidacy is not { } led)
+        if (view.Candidacy is not { } leadership)
             return;
-        var isHeldByAll = !isMajority && led.Committee.Where(m => m.Key != view.Node.Member).All(m => m.Value >= committed);
+        var isHeldByAll = !isMajority && leadership.Committee.Where(m => m.Key != view.Node.Member).All(m => m.Value >= committed);
         Require(view.Log[(int)committed - 1].Term == view.Node.Core.Term || isHeldByAll, "own-term", view,
             $"commits {committed} of term {view.Log[(int)committed - 1].Term} by counting");
         if (isMajority)
         {
             // One input may commit a voter set change and propose the next one.
             var isCommitted = false;
-            for (var end = (ulong)view.Log.Count; !isCommitted && view.RosterAt(end) is { } roster; end = roster.Index - 1)
+            for (var end = (ulong)view.Log.Count; !isCommitted && view.VoterSetAt(end) is { } voterSet; end = voterSet.Index - 1)
             {
-                var acks = roster.VoterSet.Members.Count(m => m == view.Node.Member || led.Acknowledged.GetValueOrDefault(m) >= committed);
-                isCommitted = acks >= (roster.VoterSet.Members.Length / 2) + 1;
-                if (roster.Index <= view.Committed.Index.Value)
+                var acks = voterSet.VoterSet.Members.Count(m => m == view.Node.Member || leadership.Acknowledged.GetValueOrDefault(m) >= committed);
+                isCommitted = acks >= (voterSet.VoterSet.Members.Length / 2) + 1;
+                if (voterSet.Index <= view.Committed.Index.Value)
                     break;
             }
 
@@ -175,9 +175,9 @@ internal sealed partial class RaftOracle
             return;
         }
 
-        led.Committee[view.Node.Member] = (ulong)view.Log.Count;
-        var counted = led.Committee.Values.Count(v => v >= committed);
-        Require(counted >= (led.Committee.Count / 2) + 1, "committee", view, $"commits {committed} by {counted} of {led.Committee.Count}");
+        leadership.Committee[view.Node.Member] = (ulong)view.Log.Count;
+        var counted = leadership.Committee.Values.Count(v => v >= committed);
+        Require(counted >= (leadership.Committee.Count / 2) + 1, "committee", view, $"commits {committed} by {counted} of {leadership.Committee.Count}");
     }
 
     private void CheckFollowerCommit(NodeView view, ulong committed, in ClusterInput input)
@@ -191,7 +191,7 @@ internal sealed partial class RaftOracle
             return;
         Require(input.Kind == InputKind.Message || view.Inputs > 1, "verified-index", view, "commits without hearing from anybody");
         Require(committed <= leader.Core.Committed.Index.Value, "verified-index", view, $"commits {committed}, its leader {leader.Core.Committed}");
-        for (var i = 0; IsWithinBudget && i < (int)committed; i++)
+        for (var i = 0; IsWithinFaultTolerance && i < (int)committed; i++)
         {
             Require(IsSame(view.Log[i], theirs.Log[i]), "online", view,
                 $"commits under the leader {leader.Name}, whose log differs at {i + 1}");

@@ -15,18 +15,18 @@ internal sealed partial class RaftOracle
     // The incarnation that sent each forwarded read.
     private readonly Dictionary<(ClusterNode Node, PeerId Asker, ulong Request), GroupMember> _askers = [];
 
-    private void TakeAcknowledgement(NodeView view, Candidacy led, ClusterNode from, in AppendEntriesResponse response)
+    private void RecordAcknowledgement(NodeView view, Candidacy leadership, ClusterNode from, in AppendEntriesResponse response)
     {
         var index = Math.Min(response.LastIndex.Value, (ulong)view.Log.Count);
-        led.HeardAt[view.Seen(from)] = view.Node.Now;
+        leadership.HeardAt[view.MemberIdOf(from)] = view.Node.Now;
         if (response.Tail.Round is { } round)
-            led.Answered[view.Seen(from)] = Math.Max(led.Answered.GetValueOrDefault(view.Seen(from)), round);
+            leadership.Answered[view.MemberIdOf(from)] = Math.Max(leadership.Answered.GetValueOrDefault(view.MemberIdOf(from)), round);
         if (isMajority && response.Vote == Vote.Granted)
-            led.Acknowledged[view.Seen(from)] = Math.Max(led.Acknowledged.GetValueOrDefault(view.Seen(from)), index);
+            leadership.Acknowledged[view.MemberIdOf(from)] = Math.Max(leadership.Acknowledged.GetValueOrDefault(view.MemberIdOf(from)), index);
         else if (!isMajority && response.Vote == Vote.Granted)
-            led.Committee[view.Seen(from)] = Math.Max(led.Committee.GetValueOrDefault(view.Seen(from)), index);
+            leadership.Committee[view.MemberIdOf(from)] = Math.Max(leadership.Committee.GetValueOrDefault(view.MemberIdOf(from)), index);
         else if (!isMajority && response.Vote == Vote.Abstained)
-            led.Committee.Remove(view.Seen(from));
+            leadership.Committee.Remove(view.MemberIdOf(from));
     }
 
     private void CheckAnswer(NodeView view, in ClusterInput input)
@@ -40,15 +40,15 @@ internal sealed partial class RaftOracle
                 CheckVote(view, input.From!, expected);
                 break;
             case RaftMessageKind.RequestVoteResponse when RequestVoteResponse.TryRead(message, true, out var vote):
-                CheckTold(view, vote.Term);
+                CheckTermAdopted(view, vote.Term);
                 break;
             case RaftMessageKind.AppendEntriesResponse
                 when AppendEntriesResponse.TryRead(message, true, out var response):
-                CheckTold(view, response.Term);
+                CheckTermAdopted(view, response.Term);
                 break;
             case RaftMessageKind.AppendEntries
                 when AppendEntries.TryRead(message, view.IsExtended(input.From!), out var entries):
-                CheckTold(view, entries.Term);
+                CheckTermAdopted(view, entries.Term);
                 CheckFollowing(view, input.From!, entries);
                 break;
             case RaftMessageKind.StateSync:
@@ -58,7 +58,7 @@ internal sealed partial class RaftOracle
     }
 
     // A node must adopt any higher term that it sees.
-    private static void CheckTold(NodeView view, Term term) =>
+    private static void CheckTermAdopted(NodeView view, Term term) =>
         Require(view.Node.Core.Term >= term, "TERM", view, $"hears of term {term} and stays in its own");
 
     private void CheckFollowing(NodeView view, ClusterNode from, in AppendEntries entries)
@@ -116,9 +116,9 @@ internal sealed partial class RaftOracle
             Require(answer!.Value.LastIndex == core.Committed.Index, "DENIED", view, $"denies with {answer.Value.LastIndex}");
         }
 
-        if (isMajority && answer is { } told && entries.Tail.Round is { } round)
-            Require(told.Tail.Round >= round && told.Tail.Round >= (view.HighestRound ?? 0), "ROUND", view,
-                $"answers round {told.Tail.Round}, not {view.HighestRound ?? round}");
+        if (isMajority && answer is { } sentResponse && entries.Tail.Round is { } round)
+            Require(sentResponse.Tail.Round >= round && sentResponse.Tail.Round >= (view.HighestRound ?? 0), "ROUND", view,
+                $"answers round {sentResponse.Tail.Round}, not {view.HighestRound ?? round}");
     }
 
     // Acknowledgements are cumulative: a follower that is online after a turn must have acknowledged all entries of that turn.
@@ -135,19 +135,19 @@ internal sealed partial class RaftOracle
         var isSame = view.Role == RaftRole.Follower && view.Leader == leader && view.Term == core.Term;
         if (isSame && view.Senders[(leader, core.Term)] != view.Accepted)
             return;
-        AppendEntriesResponse? told = null;
+        AppendEntriesResponse? sentResponse = null;
         foreach ((var to, var message) in view.Outbox)
         {
             if (to == leader && (RaftMessageKind)message[0] == RaftMessageKind.AppendEntriesResponse
                 && AppendEntriesResponse.TryRead(message, true, out var response))
-                told = response;
+                sentResponse = response;
         }
 
-        Require(told is { } last && last.Term == core.Term && last.LastIndex.Value >= end, "answers", view,
-            $"answers {told?.LastIndex} to what ends at {end}");
+        Require(sentResponse is { } last && last.Term == core.Term && last.LastIndex.Value >= end, "answers", view,
+            $"answers {sentResponse?.LastIndex} to what ends at {end}");
     }
 
-    private static void NoteHeard(NodeView view, ClusterNode from, in AppendEntries entries)
+    private static void NoteAppendEntries(NodeView view, ClusterNode from, in AppendEntries entries)
     {
         view.Ends[(from.Peer, entries.Term)] = entries.EndIndex.Value;
         view.Commits[(from.Peer, entries.Term)] =
@@ -160,13 +160,13 @@ internal sealed partial class RaftOracle
     private void CheckConsistent(NodeView view, ClusterNode from, in AppendEntries entries)
     {
         var previous = (int)entries.Previous.Index.Value;
-        var isUnknown = HasPlain || entries.Tail.Lineage is null || view.IsFoundingUnknown || view.Founding != entries.Tail.Lineage;
+        var isUnknown = HasPlain || entries.Tail.Lineage is null || view.IsLineageUnknown || view.LineageId != entries.Tail.Lineage;
         if (!isMajority && (HasPlain || (entries.Previous.Term == Term.One && isUnknown)))
             return;
         var isRunning = view.Node.Core.State == RaftState.Running && view.IsAuthorized;
-        if (!isRunning || !IsWithinBudget || LeaderOf(view, from.Peer) is not { } theirs || theirs.Log.Count < previous)
+        if (!isRunning || !IsWithinFaultTolerance || LeaderOf(view, from.Peer) is not { } theirs || theirs.Log.Count < previous)
             return;
-        var had = previous == 0 || (previous <= view.Kept && IsSame(view.Log[previous - 1], theirs.Log[previous - 1]));
+        var had = previous == 0 || (previous <= view.RetainedLength && IsSame(view.Log[previous - 1], theirs.Log[previous - 1]));
         Require(!had || view.Node.Core.Online, "FOLLOW", view, $"has what {from.Name} has at {previous} and does not follow it");
     }
 
@@ -199,12 +199,12 @@ internal sealed partial class RaftOracle
                 case RaftMessageKind.AppendEntries when AppendEntries.TryRead(message, true, out var entries):
                     CheckEntries(view, entries);
                     if (entries.Entries.Count == 0)
-                        CheckPart(view, entries.Tail.Side, entries.LeaderCommit);
+                        CheckSide(view, entries.Tail.Side, entries.LeaderCommit);
                     break;
                 case RaftMessageKind.RequestVote when RequestVote.TryRead(message, true, out var request):
                     view.Campaigns.Add(request.Term);
                     CheckRequest(view, to, request);
-                    CheckPart(view, request.Side, view.Committed.Index);
+                    CheckSide(view, request.Side, view.Committed.Index);
                     break;
                 case RaftMessageKind.Forward when to is { } caller:
                     CheckForwardAnswer(view, caller, message);
@@ -221,7 +221,7 @@ internal sealed partial class RaftOracle
         Require(to is null && request.Candidate == view.Node.Peer, "CAMPAIGN", view, "does not ask everybody for itself");
         if (view.Inputs > 1 || view.IsTruncated)
             return;
-        var last = view.Kept == 0 ? LogCursor.Zero : new LogCursor(view.Log[view.Kept - 1].Term, new LogIndex((ulong)view.Kept));
+        var last = view.RetainedLength == 0 ? LogCursor.Zero : new LogCursor(view.Log[view.RetainedLength - 1].Term, new LogIndex((ulong)view.RetainedLength));
         Require(request.Last == last, "CAMPAIGN", view, $"campaigns with the log {request.Last}, it has {last}");
     }
 
@@ -238,7 +238,7 @@ internal sealed partial class RaftOracle
             return;
         var index = response.LastIndex.Value;
         Require(index <= (ulong)view.Log.Count, "verified-index", view, $"acknowledges {index}, its log ends at {view.Log.Count}");
-        if (!IsWithinBudget || ProcessOf(leading) is not { } leader || leader.Core.Role != RaftRole.Leader
+        if (!IsWithinFaultTolerance || ProcessOf(leading) is not { } leader || leader.Core.Role != RaftRole.Leader
             || leader.Core.Term != response.Term || !_views.TryGetValue(leader, out var theirs))
             return;
         Require(index <= (ulong)theirs.Log.Count, "verified-index", view, $"acknowledges {index}, the leader's log ends at {theirs.Log.Count}");
@@ -248,10 +248,10 @@ internal sealed partial class RaftOracle
 
     private void CheckEntries(NodeView view, in AppendEntries entries)
     {
-        if (isMajority && view.Candidacy is { } led && entries.Term == led.Term)
+        if (isMajority && view.Candidacy is { } leadership && entries.Term == leadership.Term)
         {
             Require(entries.Tail.Round is not null, "ROUND", view, "sends entries without a round");
-            led.RoundSentAt.TryAdd(entries.Tail.Round!.Value, Step);
+            leadership.RoundSentAt.TryAdd(entries.Tail.Round!.Value, Step);
         }
 
         if (!isMajority && entries.Term == view.Node.Core.Term)
@@ -271,19 +271,19 @@ internal sealed partial class RaftOracle
         var expected = core.Role == RaftRole.Leader ? (ulong)view.Log.Count : core.Online ? core.Committed.Index.Value : 0;
 
         // A leader may append a voter set change after its response, in the same turn.
-        var isBefore = core.Role == RaftRole.Leader && range.End.Value == (ulong)view.Kept;
+        var isBefore = core.Role == RaftRole.Leader && range.End.Value == (ulong)view.RetainedLength;
         Require(range.End.Value == expected || isBefore || (isPlain && range.End.Value < expected), "serving", view, $"offers up to {range.End}, not {expected}");
     }
 
     private TimeSpan QuorumDeadline(NodeView view)
     {
-        if (view.Candidacy is not { ElectedAtIndex: not null } led || view.RosterAt(ulong.MaxValue) is not { } inForce)
+        if (view.Candidacy is not { ElectedAtIndex: not null } leadership || view.VoterSetAt(ulong.MaxValue) is not { } config)
             return TimeSpan.MaxValue;
         List<TimeSpan> heard = [];
-        foreach (var member in inForce.VoterSet.Members)
+        foreach (var member in config.VoterSet.Members)
         {
-            var at = member == view.Node.Member ? TimeSpan.MaxValue : led.HeardAt.GetValueOrDefault(member, led.ElectedAt);
-            heard.Add(at < led.ElectedAt ? led.ElectedAt : at);
+            var at = member == view.Node.Member ? TimeSpan.MaxValue : leadership.HeardAt.GetValueOrDefault(member, leadership.ElectedAt);
+            heard.Add(at < leadership.ElectedAt ? leadership.ElectedAt : at);
         }
 
         heard.Sort();
@@ -295,7 +295,7 @@ internal sealed partial class RaftOracle
     private void CheckLeader(NodeView view, in ClusterInput input, int inputs)
     {
         var gaveUp = isMajority && inputs == 1 && input.Kind == InputKind.Timer && view.Role == RaftRole.Leader
-            && view.Node.Core.Role != RaftRole.Leader && view.RosterAt(ulong.MaxValue)?.VoterSet.Contains(view.Node.Member) == true;
+            && view.Node.Core.Role != RaftRole.Leader && view.VoterSetAt(ulong.MaxValue)?.VoterSet.Contains(view.Node.Member) == true;
         Require(!gaveUp || view.Node.Now >= QuorumDeadline(view), "CHECK-QUORUM", view, "gives up although a quorum answers");
 
         if (isMajority && input.Kind == InputKind.Timer && view.Node.Core.Role == RaftRole.Leader
@@ -313,33 +313,33 @@ internal sealed partial class RaftOracle
         if (input.Kind == InputKind.Message && ForwardedQuery(input.Message!) is { } arrived)
         {
             _forwarded[(view.Node, input.From!.Peer, arrived)] = Step;
-            _askers[(view.Node, input.From.Peer, arrived)] = view.Seen(input.From);
+            _askers[(view.Node, input.From.Peer, arrived)] = view.MemberIdOf(input.From);
         }
 
-        if (view.Candidacy is not { ElectedAtIndex: not null } led || view.Node.Core.Role != RaftRole.Leader)
+        if (view.Candidacy is not { ElectedAtIndex: not null } leadership || view.Node.Core.Role != RaftRole.Leader)
             return;
         foreach (var token in History.AnsweredNow(view.Node))
-            CheckConfirmed(view, led, History.AskedAt(token));
+            CheckConfirmed(view, leadership, History.StartStepOf(token));
         foreach ((var to, var message) in view.Outbox)
         {
             if (to is { } asker && (RaftMessageKind)message[0] == RaftMessageKind.Forward
                 && ForwardMessage.Read(message, true) is ForwardMessage.QueryResponse answer
                 && _forwarded.TryGetValue((view.Node, asker, answer.RequestId), out var asked))
-                CheckConfirmed(view, led, asked);
+                CheckConfirmed(view, leadership, asked);
         }
     }
 
     private static ulong? ForwardedQuery(byte[] message) => (RaftMessageKind)message[0] == RaftMessageKind.Forward
         && ForwardMessage.Read(message, true) is ForwardMessage.Query query ? query.RequestId : null;
 
-    private static void CheckConfirmed(NodeView view, Candidacy led, long askedAt)
+    private static void CheckConfirmed(NodeView view, Candidacy leadership, long askedAt)
     {
-        if (view.RosterAt(ulong.MaxValue) is not { } inForce)
+        if (view.VoterSetAt(ulong.MaxValue) is not { } config)
             return;
         Require(view.Node.Core.Committed.Term == view.Node.Core.Term, "READ", view, "answers before an entry of its term is committed");
-        var confirmed = inForce.VoterSet.Members.Count(m => m == view.Node.Member
-            || (led.Answered.TryGetValue(m, out var round) && led.RoundSentAt.TryGetValue(round, out var sent) && sent >= askedAt));
-        Require(confirmed >= (inForce.VoterSet.Members.Length / 2) + 1, "READ", view,
-            $"answers a read that {confirmed} of {inForce.VoterSet.Members.Length} have confirmed");
+        var confirmed = config.VoterSet.Members.Count(m => m == view.Node.Member
+            || (leadership.Answered.TryGetValue(m, out var round) && leadership.RoundSentAt.TryGetValue(round, out var sent) && sent >= askedAt));
+        Require(confirmed >= (config.VoterSet.Members.Length / 2) + 1, "READ", view,
+            $"answers a read that {confirmed} of {config.VoterSet.Members.Length} have confirmed");
     }
 }

@@ -14,26 +14,26 @@ internal sealed partial class RaftOracle
     private ExpectedVote? _expected;
 
     // Updates the oracle's model for an incoming message, and computes the expected vote.
-    private void Receiving(NodeView view, ClusterNode from, byte[] message)
+    private void OnMessage(NodeView view, ClusterNode from, byte[] message)
     {
         _expected = null;
         switch ((RaftMessageKind)message[0])
         {
             case RaftMessageKind.RequestVote when RequestVote.TryRead(message, true, out var request):
-                NoteFounded(view, from, request.Last.Index);
+                NoteBootstrapped(view, from, request.Last.Index);
                 _expected = isMajority ? ExpectMajority(view, from, request) : ExpectAvailable(view, from, request);
                 break;
             case RaftMessageKind.AppendEntries
                 when AppendEntries.TryRead(message, view.IsExtended(from), out var entries):
                 view.HeardFrom.Add((from.Peer, entries.Term));
-                view.Senders[(from.Peer, entries.Term)] = view.Seen(from);
-                NoteFounded(view, from, entries.EndIndex);
-                NoteHeard(view, from, entries);
+                view.Senders[(from.Peer, entries.Term)] = view.MemberIdOf(from);
+                NoteBootstrapped(view, from, entries.EndIndex);
+                NoteAppendEntries(view, from, entries);
                 if (entries.Entries.Count == 0)
-                    view.Parts[from.Peer] = entries.Tail.Side;
-                view.Precedence = view.Inputs > 1 ? 0 : Precedence(view, view.Parts.GetValueOrDefault(from.Peer), entries.Tail.Lineage);
+                    view.Sides[from.Peer] = entries.Tail.Side;
+                view.Precedence = view.Inputs > 1 ? 0 : Precedence(view, view.Sides.GetValueOrDefault(from.Peer), entries.Tail.Lineage);
                 if (entries.Entries.Count > 0)
-                    _movedAt[view.Node] = view.Node.Now;
+                    _lastProgressAt[view.Node] = view.Node.Now;
                 break;
             case RaftMessageKind.Forward:
                 NoteForward(view, from, ForwardMessage.Read(message, view.IsExtended(from)));
@@ -42,39 +42,39 @@ internal sealed partial class RaftOracle
                 Require(vote.Vote != Vote.Granted || view.Campaigns.Contains(vote.Term), "ANSWER", view,
                     $"gets a vote of {from.Name} in term {vote.Term}, for which this process has not asked");
                 if (view.Candidacy is { } candidacy && vote.Term == candidacy.Term)
-                    TakeVote(view, candidacy, from, vote.Vote);
+                    RecordVote(view, candidacy, from, vote.Vote);
                 break;
             case RaftMessageKind.StateSync:
                 NoteReplay(view, from.Peer, message);
                 break;
             case RaftMessageKind.AppendEntriesResponse
                 when AppendEntriesResponse.TryRead(message, true, out var response):
-                if (view.Candidacy is { ElectedAtIndex: not null } led && response.Term == led.Term)
-                    TakeAcknowledgement(view, led, from, response);
+                if (view.Candidacy is { ElectedAtIndex: not null } leadership && response.Term == leadership.Term)
+                    RecordAcknowledgement(view, leadership, from, response);
                 break;
         }
     }
 
-    private static void NoteFounded(NodeView view, ClusterNode from, LogIndex last)
+    private static void NoteBootstrapped(NodeView view, ClusterNode from, LogIndex last)
     {
         if (from.Settings.IsVoter && !last.IsZero)
-            view.Founded.Add(from.Peer);
+            view.Bootstrapped.Add(from.Peer);
     }
 
-    private static void TakeVote(NodeView view, Candidacy candidacy, ClusterNode from, Vote vote)
+    private static void RecordVote(NodeView view, Candidacy candidacy, ClusterNode from, Vote vote)
     {
-        if (!candidacy.Requested.Contains(view.Seen(from)) && candidacy.ElectedAtIndex is null)
+        if (!candidacy.Requested.Contains(view.MemberIdOf(from)) && candidacy.ElectedAtIndex is null)
             return;
         if (vote == Vote.Granted)
-            candidacy.Granted.Add(view.Seen(from));
+            candidacy.Granted.Add(view.MemberIdOf(from));
         else if (vote == Vote.Abstained)
-            candidacy.Abstained.Add(view.Seen(from));
+            candidacy.Abstained.Add(view.MemberIdOf(from));
         if (candidacy.ElectedAtIndex is not { } elected || view.Node.Settings.IsMajority)
             return;
         if (vote == Vote.Granted)
-            candidacy.Committee[view.Seen(from)] = Math.Max(candidacy.Committee.GetValueOrDefault(view.Seen(from)), elected);
+            candidacy.Committee[view.MemberIdOf(from)] = Math.Max(candidacy.Committee.GetValueOrDefault(view.MemberIdOf(from)), elected);
         else if (vote == Vote.Abstained)
-            candidacy.Committee.Remove(view.Seen(from));
+            candidacy.Committee.Remove(view.MemberIdOf(from));
     }
 
     private ExpectedVote ExpectAvailable(NodeView view, ClusterNode from, in RequestVote request)
@@ -84,16 +84,16 @@ internal sealed partial class RaftOracle
             return new ExpectedVote(view.Term, Vote.Denied, IsRecorded: false);
         var vote = request.Term > view.Term ? null : view.Vote;
         var precedence = Precedence(view, request.Side, request.Lineage);
-        var givesWay = core.State == RaftState.Diverged || precedence > 0;
-        var isBehind = (vote is null || vote == view.Seen(from)) && (request.Last < view.Last || precedence < 0) && !givesWay;
+        var losesMerge = core.State == RaftState.Diverged || precedence > 0;
+        var isBehind = (vote is null || vote == view.MemberIdOf(from)) && (request.Last < view.Last || precedence < 0) && !losesMerge;
         Vote answer;
         var recorded = true;
-        if (vote is not null && vote != view.Seen(from))
+        if (vote is not null && vote != view.MemberIdOf(from))
             (answer, recorded) = (Vote.Denied, false);
         else if (isBehind)
             (answer, recorded) = (Vote.Denied, false);
         else if (view.Node.Age < view.Node.Settings.BootstrapDelay || view.Last != request.Last
-            || view.Node.Machine.Preference.IsObserver || givesWay)
+            || view.Node.Machine.Preference.IsObserver || losesMerge)
             answer = Vote.Abstained;
         else
             answer = Vote.Granted;
@@ -106,13 +106,13 @@ internal sealed partial class RaftOracle
 
     private ExpectedVote? ExpectMajority(NodeView view, ClusterNode from, in RequestVote request)
     {
-        var inForce = view.RosterAt(ulong.MaxValue);
-        var isOutsider = inForce is { } known && !known.VoterSet.Contains(view.Seen(from));
+        var config = view.VoterSetAt(ulong.MaxValue);
+        var isOutsider = config is { } known && !known.VoterSet.Contains(view.MemberIdOf(from));
         if (isOutsider && request.Last < view.Last)
-            return ExpectOutrun(view, request.Term);
+            return ExpectIgnoredNonVoter(view, request.Term);
         var isIgnored = false;
         if (request.Term > view.Term)
-            isIgnored = view.Role == RaftRole.Leader ? view.Node.Now < QuorumDeadline(view) : HearsLeader(view);
+            isIgnored = view.Role == RaftRole.Leader ? view.Node.Now < QuorumDeadline(view) : HasLiveLeader(view);
         if (isIgnored)
             return new ExpectedVote(default, default, IsRecorded: false) { IsSilent = true };
         if (request.Term < view.Term)
@@ -122,27 +122,27 @@ internal sealed partial class RaftOracle
         var isNew = request.Term > view.Term;
         var vote = isNew ? null : view.Vote;
         var role = isNew ? RaftRole.Follower : view.Role;
-        var isGranted = (vote is null || vote == view.Seen(from)) && request.Last >= view.Last && role == RaftRole.Follower;
+        var isGranted = (vote is null || vote == view.MemberIdOf(from)) && request.Last >= view.Last && role == RaftRole.Follower;
         return new ExpectedVote(request.Term, isGranted ? Vote.Granted : Vote.Denied, isGranted)
         {
-            IsBehind = (vote is null || vote == view.Seen(from)) && request.Last < view.Last,
+            IsBehind = (vote is null || vote == view.MemberIdOf(from)) && request.Last < view.Last,
         };
     }
 
     // The request of a lagging non-voter gets no response. If there is no leader, this node must campaign in a higher term, because the
     // non-voter uses up other members' votes in every term in which it asks first.
-    private ExpectedVote ExpectOutrun(NodeView view, Term asked)
+    private ExpectedVote ExpectIgnoredNonVoter(NodeView view, Term asked)
     {
         var isBefore = view.Role == RaftRole.Follower ? asked >= view.Term : asked > view.Term;
-        var isOutrun = isBefore && view.Inputs == 1 && view.Role != RaftRole.Leader && !HearsLeader(view) && MayCampaign(view);
-        if (isOutrun || view.Inputs > 1)
-            view.Asked.Add(asked);
-        if (isOutrun && asked > view.Outrun)
-            view.Outrun = asked;
-        return new ExpectedVote(default, default, IsRecorded: false) { IsSilent = true, IsBehind = isOutrun };
+        var mustExceedTerm = isBefore && view.Inputs == 1 && view.Role != RaftRole.Leader && !HasLiveLeader(view) && MayCampaign(view);
+        if (mustExceedTerm || view.Inputs > 1)
+            view.NonVoterTerms.Add(asked);
+        if (mustExceedTerm && asked > view.TermToExceed)
+            view.TermToExceed = asked;
+        return new ExpectedVote(default, default, IsRecorded: false) { IsSilent = true, IsBehind = mustExceedTerm };
     }
 
-    private bool HearsLeader(NodeView view) => view.Leader is { } leader && view.Role == RaftRole.Follower
+    private bool HasLiveLeader(NodeView view) => view.Leader is { } leader && view.Role == RaftRole.Follower
         && view.Bonds.ContainsKey(leader)
         && view.LeaderHeardAt != TimeSpan.MinValue
         && view.Node.Now < view.LeaderHeardAt + view.Node.Settings.ElectionTimeout;
@@ -169,7 +169,7 @@ internal sealed partial class RaftOracle
             _expected = expected = expected with { Vote = Vote.Abstained, IsRecorded = true };
         Require(answer!.Value.Term == expected.Term && answer.Value.Vote == expected.Vote, "VOTE", view,
             $"answers {answer.Value.Vote} in term {answer.Value.Term} to {from.Name}, the rules say {expected.Vote} in {expected.Term}");
-        Require(!expected.IsRecorded || view.Node.Core.Term > expected.Term || view.Node.Core.VotedFor == view.Seen(from), "vote-recorded", view,
+        Require(!expected.IsRecorded || view.Node.Core.Term > expected.Term || view.Node.Core.VotedFor == view.MemberIdOf(from), "vote-recorded", view,
             $"does not record its answer to {from.Name}");
     }
 
@@ -183,7 +183,7 @@ internal sealed partial class RaftOracle
             var isDue = input.Kind == InputKind.Timer && node.Now >= view.ElectionDeadline && view.Role != RaftRole.Leader;
             if (isDue && HasToCampaign(view))
                 throw Violation("CAMPAIGN", view, "does not campaign although its timer has fired");
-            var isOver = isDue && (view.HasCampaigned || node.Age >= LatestFirst(node));
+            var isOver = isDue && (view.HasCampaigned || node.Age >= LatestFirstElection(node));
             Require(!isOver || (core.Leader is null && core.Role == RaftRole.Follower), "CAMPAIGN", view,
                 "keeps a leader that it has not heard for an election time-out");
             return;
@@ -206,11 +206,11 @@ internal sealed partial class RaftOracle
         if (isMajority)
         {
             Require(node.Settings.IsVoter, "who-counts", view, "campaigns as a learner");
-            var isNext = core.Term == known.Next || view.Asked.Any(a => a > known && core.Term == a.Next);
-            Require((isNext && core.Term > view.Outrun) || (inputs > 1 && core.Term > known), "TERM", view,
-                $"takes term {core.Term} after {known}, an outsider {view.Outrun}");
-            Require(view.Log.Count > 0 || MayFound(view), "FOUNDING", view,
-                $"wants to found the group among {VotersAround(view)} voters, {view.Founded.Count} of which have a log");
+            var isNext = core.Term == known.Next || view.NonVoterTerms.Any(a => a > known && core.Term == a.Next);
+            Require((isNext && core.Term > view.TermToExceed) || (inputs > 1 && core.Term > known), "TERM", view,
+                $"takes term {core.Term} after {known}, an outsider {view.TermToExceed}");
+            Require(view.Log.Count > 0 || MayBootstrap(view), "FOUNDING", view,
+                $"wants to found the group among {ConnectedVoters(view)} voters, {view.Bootstrapped.Count} of which have a log");
         }
         else if (known.IsZero)
         {
@@ -235,13 +235,13 @@ internal sealed partial class RaftOracle
             return false;
         if (!isMajority)
             return true;
-        return node.Settings.IsVoter && (view.Log.Count > 0 || MayFound(view));
+        return node.Settings.IsVoter && (view.Log.Count > 0 || MayBootstrap(view));
     }
 
-    private static bool MayFound(NodeView view) =>
-        VotersAround(view) == view.Node.Settings.Voters && view.Founded.Count == 0;
+    private static bool MayBootstrap(NodeView view) =>
+        ConnectedVoters(view) == view.Node.Settings.Voters && view.Bootstrapped.Count == 0;
 
-    private static int VotersAround(NodeView view) => 1 + view.Bonds.Values.Count(b => b.IsVoter);
+    private static int ConnectedVoters(NodeView view) => 1 + view.Bonds.Values.Count(b => b.IsVoter);
 
     private void CheckElection(NodeView view)
     {
@@ -254,7 +254,7 @@ internal sealed partial class RaftOracle
             return;
         var term = node.Core.Term;
         candidacy.ElectedAt = node.Now;
-        var elected = (ulong)(isMajority ? view.Log.Count : view.Kept);
+        var elected = (ulong)(isMajority ? view.Log.Count : view.RetainedLength);
         if (isMajority)
         {
             Require(view.Log.Count > 0 && view.Log[^1].Term == term, "NO-OP", view, "begins its term without an entry of its own");
@@ -262,11 +262,11 @@ internal sealed partial class RaftOracle
                 elected--;
             Require((EntryKind)view.Log[(int)elected].Bytes.Span[0] is EntryKind.NoOp or EntryKind.Bootstrap, "NO-OP", view,
                 "begins its term with a command");
-            if (view.RosterAt(elected) is { } inForce)
+            if (view.VoterSetAt(elected) is { } config)
             {
-                var votes = inForce.VoterSet.Members.Count(candidacy.Granted.Contains);
-                Require(votes >= (inForce.VoterSet.Members.Length / 2) + 1, "QUORUM", view,
-                    $"is elected by {votes} of the {inForce.VoterSet.Members.Length} members");
+                var votes = config.VoterSet.Members.Count(candidacy.Granted.Contains);
+                Require(votes >= (config.VoterSet.Members.Length / 2) + 1, "QUORUM", view,
+                    $"is elected by {votes} of the {config.VoterSet.Members.Length} members");
             }
             else
             {
@@ -291,7 +291,7 @@ internal sealed partial class RaftOracle
 
         candidacy.ElectedAtIndex = elected;
         var isShared = !isMajority && (term == Term.One || (HasPlain && SharedTerms.Contains(term)));
-        if (!IsWithinBudget)
+        if (!IsWithinFaultTolerance)
             return;
         if (!isShared && !_leaders.TryAdd(term, node.Member) && _leaders[term] != node.Member)
             throw Violation("one-leader", view, $"leads term {term}, as {_leaders[term]} did");
@@ -304,8 +304,8 @@ internal sealed partial class RaftOracle
         if (!isMajority)
             return candidacy.Requested.Count(candidacy.Granted.Contains)
                 >= (candidacy.Requested.Count(m => !candidacy.Abstained.Contains(m)) / 2) + 1;
-        return view.RosterAt(ulong.MaxValue) is { } inForce
-            ? inForce.VoterSet.Members.Count(candidacy.Granted.Contains) >= QuorumOf(inForce.VoterSet)
+        return view.VoterSetAt(ulong.MaxValue) is { } config
+            ? config.VoterSet.Members.Count(candidacy.Granted.Contains) >= QuorumOf(config.VoterSet)
             : candidacy.Granted.Count == view.Node.Settings.Voters;
     }
 

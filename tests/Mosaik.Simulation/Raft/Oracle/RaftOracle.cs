@@ -28,7 +28,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
     /// Whether a majority of every voter set retains its state. Otherwise the only guarantee is that no process rolls back its own
     /// committed entries.
     /// </summary>
-    public bool IsWithinBudget { get; init; } = true;
+    public bool IsWithinFaultTolerance { get; init; } = true;
 
     public ClientHistory History { get; } = new();
 
@@ -52,19 +52,19 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
         if (view.Inputs++ == 0)
         {
             view.Outbox.Clear();
-            view.Called.Clear();
+            view.Submitted.Clear();
             view.CallSizes.Clear();
             view.Replaced.Clear();
             view.ElectionDeadline = node.Core.ElectionDeadline;
             view.TurnBegan = Step - 1;
         }
 
-        NoteCalled(view, input);
+        NoteSubmitted(view, input);
         view.IsTick = false;
         switch (input.Kind)
         {
             case InputKind.Message:
-                Receiving(view, input.From!, input.Message!);
+                OnMessage(view, input.From!, input.Message!);
                 break;
             case InputKind.Submit or InputKind.Query:
                 History.Begin(node, input, Step);
@@ -103,36 +103,36 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
 
         CheckTermAndVote(view, input);
         if (inputs == 1)
-            CheckUnmoved(view, input);
+            CheckLeadershipStable(view, input);
         CheckCandidacy(view, input, inputs);
         CheckLog(view);
         CheckElection(view);
         CheckCommit(view, input);
         CheckState(view);
-        CheckRosters(view);
+        CheckVoterSets(view);
         CheckLineage(view);
         CheckOutbox(view);
         if (inputs == 1)
             CheckAnswer(view, input);
         CheckTurn(view, inputs);
         CheckLeader(view, input, inputs);
-        CheckDuties(view, input, inputs);
+        CheckLiveness(view, input, inputs);
         CheckFetches(view, input, inputs);
         CheckTimers(view, input, inputs);
         CheckReads(view, input);
         CheckCalls(view, input, inputs);
-        CheckEndings(view, input, inputs);
+        CheckCompletions(view, input, inputs);
         CheckEvents(view, input, inputs);
         History.Complete(node, Step);
         Require(node.Closes.Count == 0, "no-failure", view, "closed a bond with an honest member");
         Require(node.Termination is null, "no-failure", view, $"ended: {node.Termination}");
-        Take(view, input);
+        UpdateView(view, input);
     }
 
     // A process may terminate only if its committed entries conflict with its leader's log. Those entries must stay unchanged.
     private void CheckTermination(NodeView view)
     {
-        Require(!IsWithinBudget, "no-failure", view, $"ended: {view.Node.Termination}");
+        Require(!IsWithinFaultTolerance, "no-failure", view, $"ended: {view.Node.Termination}");
         CheckLog(view);
         var committed = (int)view.Node.Core.Committed.Index.Value;
         Require(LeaderOf(view, view.Node.Core.Leader) is { } theirs && Enumerable.Range(0, committed)
@@ -167,7 +167,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
 
     // Leadership changes only through AppendEntries, a higher term, a won election, tickets, timers, or the leader's removal from the voter
     // set.
-    private void CheckUnmoved(NodeView view, in ClusterInput input)
+    private void CheckLeadershipStable(NodeView view, in ClusterInput input)
     {
         var core = view.Node.Core;
         if (input.Kind is InputKind.Start or InputKind.Timer or InputKind.Tickets or InputKind.Other
@@ -176,7 +176,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
             return;
         var isElected = view.Role == RaftRole.Candidate && core.Role == RaftRole.Leader && input.Kind == InputKind.Message;
         var isRemoved = view.Role == RaftRole.Leader && core.Role == RaftRole.Follower
-            && view.RosterAt(ulong.MaxValue) is { } inForce && !inForce.VoterSet.Contains(view.Node.Member);
+            && view.VoterSetAt(ulong.MaxValue) is { } config && !config.VoterSet.Contains(view.Node.Member);
         Require(isElected || isRemoved || (core.Role == view.Role && core.Leader == view.Leader && core.Term == view.Term), "MOVED", view,
             $"was {view.Role} in term {view.Term}, and nothing has happened that ends that");
     }
@@ -207,7 +207,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
                 continue;
             Require(view.StateChecked < machine.State.Count && machine.State[view.StateChecked] == command, "state-is-log", view,
                 $"has not applied {command} as command {view.StateChecked}");
-            (var index, var term) = machine.Places[view.StateChecked];
+            (var index, var term) = machine.Positions[view.StateChecked];
             Require(index == view.StateIndex && term == view.Log[(int)view.StateIndex - 1].Term, "state-is-log", view,
                 $"told the machine that {command} is entry {index} of term {term}; it is {view.StateIndex}");
             view.StateChecked++;
@@ -224,7 +224,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
         return (EntryKind)entry.Bytes.Span[0] == EntryKind.Command ? JournalMachine.Decode(entry.Bytes.Span[1..]) : null;
     }
 
-    private void Take(NodeView view, in ClusterInput input)
+    private void UpdateView(NodeView view, in ClusterInput input)
     {
         var core = view.Node.Core;
         var isNewLeader = core.Leader is not null && core.Leader != view.Leader;
@@ -254,7 +254,7 @@ internal sealed partial class RaftOracle(RaftCluster cluster, bool isMajority) :
         view.Divergences = view.Node.Divergences.Count;
         view.Online = core.Online;
         view.HasDiverged = core.State == RaftState.Diverged;
-        view.Founding = core.BootstrapLineage;
+        view.LineageId = core.BootstrapLineage;
         view.IsCatchingUp = core.IsCatchingUp;
         view.Events = view.Node.Events.Count;
         view.Inputs = 0;

@@ -15,8 +15,8 @@ namespace Mosaik.Simulation.Raft.Trace;
 /// </summary>
 internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClusterObserver
 {
-    private const int Kept = 4000;
-    private const int Hashed = 160;
+    private const int MaxLines = 4000;
+    private const int MaxHashedBytes = 160;
 
     private readonly Queue<Line> _lines = [];
     private readonly Queue<Line> _changes = [];
@@ -39,7 +39,7 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
         _step++;
         _states.TryAdd(node, State.Of(node));
         if (input.Kind is InputKind.Submit or InputKind.Query)
-            _calls[input.Token] = input.What!;   // calls always have a description
+            _calls[input.Token] = input.Description!;   // calls always have a description
         Mix(node, input);
         Add(_lines, new Line(_step, node, input, null));
         next.Before(node, input);
@@ -70,7 +70,7 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
 
     private void Add(Queue<Line> queue, in Line line)
     {
-        if (queue.Count == Kept)
+        if (queue.Count == MaxLines)
             queue.Dequeue();
         queue.Enqueue(line);
         if (queue == _lines)
@@ -79,15 +79,15 @@ internal sealed class RaftTrace(IClusterObserver next, TextWriter? log) : IClust
 
     private void Mix(ClusterNode node, in ClusterInput input)
     {
-        Span<byte> block = stackalloc byte[(4 * sizeof(ulong)) + Hashed];
+        Span<byte> block = stackalloc byte[(4 * sizeof(ulong)) + MaxHashedBytes];
         BinaryPrimitives.WriteUInt64LittleEndian(block, Hash);
         BinaryPrimitives.WriteInt64LittleEndian(block[8..], node.Now.Ticks);
         BinaryPrimitives.WriteInt64LittleEndian(block[16..], ((long)input.Kind << 32) + (input.Message?.Length ?? 0));
         node.Peer.AsSpan()[..sizeof(ulong)].CopyTo(block[24..]);
         var rest = block[32..];
         var length = input.Message is { } message
-            ? Copy(message.AsSpan(0, Math.Min(message.Length, Hashed)), rest)
-            : Encoding.UTF8.GetBytes(input.What.AsSpan(0, Math.Min(input.What?.Length ?? 0, Hashed / 4)), rest);
+            ? Copy(message.AsSpan(0, Math.Min(message.Length, MaxHashedBytes)), rest)
+            : Encoding.UTF8.GetBytes(input.Description.AsSpan(0, Math.Min(input.Description?.Length ?? 0, MaxHashedBytes / 4)), rest);
         Hash = XxHash3.Hash(block[..(32 + length)]);
     }
 

@@ -20,7 +20,7 @@ public sealed class StaleReplicaTests : IDisposable
     {
         var hosts = await _stored.StartAsync(3);
         var all = Array.ConvertAll(hosts, Open);
-        await _stored.MeetAsync();
+        await _stored.DiscoverAllAsync();
         await WriteAsync('a');
         await _stored.StopAsync(hosts[2]);
         await WriteAsync('b');
@@ -28,7 +28,7 @@ public sealed class StaleReplicaTests : IDisposable
         hosts[2].Node.Groups.Context.Memory.HeapLimit = isFull ? 1 << 20 : long.MaxValue;
         var (table, map, queue) = Open(hosts[2]);
         var (tableCounts, mapCounts) = (CountsAsync(table, () => table.Count), CountsAsync(map, () => map.Count));
-        await _stored.MeetAsync();
+        await _stored.DiscoverAllAsync();
         Assert.Equal(isFull ? [Rows, null, Rows] : [Rows], await tableCounts);
         Assert.Equal(isFull ? [Rows, null, Rows] : [Rows], await mapCounts);
         await _stored.World.UntilAsync(() => queue.GetStatistics().Bytes == all[0].Queue.GetStatistics().Bytes, 60, "the queue has caught up");

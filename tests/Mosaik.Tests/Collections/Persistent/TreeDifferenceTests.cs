@@ -38,7 +38,7 @@ public sealed class TreeDifferenceTests
     }
 
     [Fact]
-    public void What_versions_share_is_not_looked_at()
+    public void Shared_subtrees_are_not_compared()
     {
         var editor = new TreeEditor<Item>();
         for (var i = 0; i < 100_000; i++)

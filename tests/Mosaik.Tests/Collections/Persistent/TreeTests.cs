@@ -163,7 +163,7 @@ public sealed class TreeTests
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void What_is_put_at_an_end_fills_its_leaves(bool isFront)
+    public void Inserts_at_either_end_fill_leaves_completely(bool isFront)
     {
         var editor = new TreeEditor<Item>();
         for (var i = 0; i < 100 * TreeNode.Capacity; i++)

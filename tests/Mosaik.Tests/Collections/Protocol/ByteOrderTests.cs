@@ -8,7 +8,7 @@ namespace Mosaik.Tests.Collections.Protocol;
 public sealed class ByteOrderTests
 {
     [Fact]
-    public void Values_in_order_have_orders_in_order()
+    public void Ascending_values_have_ascending_sort_keys()
     {
         Ascends("", "\0", "A", "a", "a\0", "a\0b", "ab", "z", "é", "\uffff", "\U00010000");
         Ascends(long.MinValue, -1, 0, 1, long.MaxValue);
@@ -29,7 +29,7 @@ public sealed class ByteOrderTests
     }
 
     [Fact]
-    public void Records_are_ordered_by_what_is_sent_of_them()
+    public void Records_are_ordered_by_their_serialized_members()
     {
         Ascends(new Rank(1, 9), new Rank(2, 0));
         Ascends(new Special(1, 9), new Special(2, 0));

@@ -22,42 +22,42 @@ public sealed class CatchUpTests
     }
 
     [Fact]
-    public void An_empty_state_that_was_second_choice_is_asked_for_again()
+    public void A_snapshot_is_requested_again_if_only_an_empty_fallback_offer_remains()
     {
         Join();
 
         var first = _cluster["A"].Core.LogPosition;
         var second = new LogCursor(first.Term, first.Index.Next);
-        Tell(SnapshotMessage.OfferFrame(first, 5, null));
-        Assert.NotEmpty(Asked<SnapshotMessage.Fetch>());
-        Tell(SnapshotMessage.OfferFrame(second, 0, null));
-        Tell(SnapshotMessage.UnavailableFrame(first));
+        DeliverToB(SnapshotMessage.OfferFrame(first, 5, null));
+        Assert.NotEmpty(TakeRequests<SnapshotMessage.Fetch>());
+        DeliverToB(SnapshotMessage.OfferFrame(second, 0, null));
+        DeliverToB(SnapshotMessage.UnavailableFrame(first));
         List<SnapshotMessage.Request> again = [];
         for (var i = 0; i < 30 && again.Count == 0; i++)
         {
             _cluster.Heartbeat("A");
             _cluster.Deliver("A", "B");
-            _cluster.Pass("B", TimeSpan.FromMilliseconds(500));
-            again = Asked<SnapshotMessage.Request>();
+            _cluster.Advance("B", TimeSpan.FromMilliseconds(500));
+            again = TakeRequests<SnapshotMessage.Request>();
         }
 
         Assert.NotEmpty(again);
-        Tell(SnapshotMessage.OfferFrame(second, 0, null));
+        DeliverToB(SnapshotMessage.OfferFrame(second, 0, null));
         Assert.True(_cluster["B"].Core.Online);
     }
 
     [Fact]
-    public void Who_has_dropped_a_state_is_not_asked_again_where_a_plain_member_has_the_same()
+    public void A_source_that_dropped_its_snapshot_is_not_asked_again_if_a_Rust_member_has_it()
     {
         _cluster.Start("C", isPlain: true);
         Join("C");
 
         var anchor = _cluster["A"].Core.LogPosition;
-        Tell(SnapshotMessage.OfferFrame(anchor, 5, null), "C");
-        Tell(SnapshotMessage.OfferFrame(anchor, 5, null));
-        Assert.NotEmpty(Asked<SnapshotMessage.Fetch>());
-        Tell(SnapshotMessage.UnavailableFrame(anchor));
-        Assert.Empty(Asked<SnapshotMessage.Fetch>());
+        DeliverToB(SnapshotMessage.OfferFrame(anchor, 5, null), "C");
+        DeliverToB(SnapshotMessage.OfferFrame(anchor, 5, null));
+        Assert.NotEmpty(TakeRequests<SnapshotMessage.Fetch>());
+        DeliverToB(SnapshotMessage.UnavailableFrame(anchor));
+        Assert.Empty(TakeRequests<SnapshotMessage.Fetch>());
     }
 
     [Fact]
@@ -66,13 +66,13 @@ public sealed class CatchUpTests
         _cluster.Start("C");
         Join("C");
         var anchor = _cluster["A"].Core.LogPosition;
-        Tell(SnapshotMessage.OfferFrame(anchor, 2, null), "C");
-        Tell(SnapshotMessage.OfferFrame(anchor, 2, null));
-        Assert.Empty(Asked<SnapshotMessage.Fetch>());
+        DeliverToB(SnapshotMessage.OfferFrame(anchor, 2, null), "C");
+        DeliverToB(SnapshotMessage.OfferFrame(anchor, 2, null));
+        Assert.Empty(TakeRequests<SnapshotMessage.Fetch>());
 
-        Tell(Chunk([1, 99], [50, 8]), "C"); // the second item claims 50 bytes
-        Assert.Equal(0UL, Assert.Single(Asked<SnapshotMessage.Fetch>()).Start);
-        Tell(Chunk([1, 7], [1, 8]));
+        DeliverToB(Chunk([1, 99], [50, 8]), "C"); // the second item claims 50 bytes
+        Assert.Equal(0UL, Assert.Single(TakeRequests<SnapshotMessage.Fetch>()).Start);
+        DeliverToB(Chunk([1, 7], [1, 8]));
 
         Assert.True(_cluster["B"].Core.Online);
         StoredItem[] items = [.. _replica.Core.FreezeItems()];
@@ -93,17 +93,17 @@ public sealed class CatchUpTests
         if (secondSource is not null)
             _cluster.Bond("B", secondSource);
         _cluster.Bond("A", "B");
-        Assert.Single(Asked<SnapshotMessage.Request>());
+        Assert.Single(TakeRequests<SnapshotMessage.Request>());
     }
 
-    private void Tell(SharedFrame frame, string from = "A")
+    private void DeliverToB(SharedFrame frame, string from = "A")
     {
         _cluster.Inject(from, "B", frame.Payload[1..].ToArray());
         _cluster.Deliver(from, "B");
     }
 
     /// <summary>Intercepts the requests that B has sent to A, so that A does not receive them.</summary>
-    private List<T> Asked<T>()
+    private List<T> TakeRequests<T>()
     {
         _cluster.Deliver("A", "B");
         return [.. _cluster.Take("B", "A").Select(m => SnapshotMessage.Read(m, isExtended: true)).OfType<T>()];

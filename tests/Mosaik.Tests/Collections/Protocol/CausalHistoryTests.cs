@@ -43,7 +43,7 @@ public sealed class CausalHistoryTests
     [Theory]
     [InlineData(7, 30, "(0,0) (1,10) (7,30)", true), InlineData(7, 12, "(0,0) (1,10) (7,12)", false), InlineData(1, 4, "(0,0) (1,4)", false)]
     [InlineData(8, 30, "(8,30)", false), InlineData(7, 10, "(7,10)", false)]
-    public void One_entry_of_another_history_tells_the_terms_before_its_own_and_what_was_merged_before_the_fork_point(
+    public void One_remote_entry_implies_the_earlier_terms_and_the_merges_before_the_fork_point(
         ulong term, ulong index, string ends, bool hasMerged)
     {
         var (own, entries) = (CausalHistory.Since(LogCursor.Zero), new VersionVector(new EntryId(5, 300)));
@@ -56,7 +56,7 @@ public sealed class CausalHistoryTests
     }
 
     [Fact]
-    public void A_lost_member_has_what_was_there_shortly_before_it_was_last_heard_and_all_that_it_has_sent_as_the_leader()
+    public void A_lost_member_is_assumed_to_have_entries_up_to_its_last_contact_and_those_it_sent_as_leader()
     {
         var (recent, other) = (new LogTimeline(), SecretKey.FromText("other").PeerId);
         for (var i = 1; i <= 500; i++)
@@ -74,7 +74,7 @@ public sealed class CausalHistoryTests
     [Theory]
     [InlineData("Map<string, ulong>"), InlineData("Vec<ulong>"), InlineData("Set<ulong>"), InlineData("Cell<string>"), InlineData("Once<string>")]
     [InlineData("PriorityQueue<ulong, string, ulong>")]
-    public void A_marker_is_a_request_that_changes_nothing_and_says_less_without_its_tail(string type)
+    public void A_marker_is_a_no_op_snapshot_request_whose_trailing_data_is_optional(string type)
     {
         var (core, entries) = (CollectionVectors.CoreOf(type), new VersionVector(new EntryId(7, 300)));
         var command = new MergeMarker(MergeMarkerKind.Done, Member, entries).Encode(core);
@@ -87,7 +87,7 @@ public sealed class CausalHistoryTests
     }
 
     [Fact]
-    public void Versions_and_entries_are_read_as_they_were_written_and_changed_bytes_do_no_harm()
+    public void Versions_and_entries_round_trip_and_tolerate_corruption()
     {
         var (core, random, anchor) = (CollectionVectors.CoreOf("Set<ulong>"), new Random(3), new LogCursor(new Term(9), new LogIndex(12)));
         var marker = new MergeMarker(MergeMarkerKind.Versions, Member, new()) { Versions = [new KeyVersion(0x0102, [new(7, 300), new(9, 1)])] };
@@ -115,7 +115,7 @@ public sealed class CausalHistoryTests
     }
 
     [Fact]
-    public void Changed_bytes_are_refused_or_read_as_something_that_can_be_written()
+    public void Corrupted_bytes_are_rejected_or_decode_to_an_encodable_value()
     {
         var (history, entries, random) = (CausalHistory.Since(LogCursor.Zero), new VersionVector(), new Random(2));
         for (var i = 1UL; i < 6; i++)

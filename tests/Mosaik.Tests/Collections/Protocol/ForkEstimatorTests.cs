@@ -30,7 +30,7 @@ public sealed class ForkEstimatorTests
         }
 
         var (estimator, cutAt) = (new ForkEstimator(), leader.Now);
-        cluster.Pass("A", TimeSpan.FromMilliseconds(1));
+        cluster.Advance("A", TimeSpan.FromMilliseconds(1));
         foreach (var name in "EDCB")
         {
             var bond = leader.Bonds.Find(cluster[$"{name}"].Settings.Self);

@@ -8,7 +8,7 @@ namespace Mosaik.Tests.Collections.Protocol;
 public sealed class ItemFormTests
 {
     [Fact]
-    public void Bytes_are_taken_as_canonical_at_sight_only_if_they_are()
+    public void The_fast_canonical_check_agrees_with_the_decoder()
     {
         var random = new Random(1);
         var bytes = new byte[12];
@@ -44,7 +44,7 @@ public sealed class ItemFormTests
     }
 
     [Fact]
-    public void An_item_of_a_snapshot_has_its_bytes_in_itself_up_to_255()
+    public void A_snapshot_item_stores_up_to_255_bytes_inline()
     {
         var core = new MapCore(ValueForm<ulong>.Instance, ValueForm<byte[]>.Instance);
         for (var size = 0; size < 300; size++)

@@ -108,16 +108,16 @@ public sealed class RustOrderTests
             for (var i = 0; i < chunk.Count; i++)
                 Assert.True(fetched.TryRead(ref reader));
 
-            var snapshot = new RetainedSnapshot(chunk.Anchor, fetched.Build()!.Value);
+            var snapshot = new RetainedSnapshot(chunk.LastIncluded, fetched.Build()!.Value);
             if (core.Keys is { } keys)
                 Assert.True(snapshot.OrderForRust(new RustOrder(keys.RustHashInput!), Batch));
             var items = snapshot.GetChunk(0, chunk.Count, int.MaxValue, isForRust: true);
-            Assert.Equal(response, SnapshotMessage.ChunkFrame(chunk.Anchor, 0, items).Payload);
+            Assert.Equal(response, SnapshotMessage.ChunkFrame(chunk.LastIncluded, 0, items).Payload);
         }
     }
 
     [Fact]
-    public void Keys_at_one_place_must_not_belong_to_two_requests()
+    public void Keys_with_colliding_hashes_must_not_span_two_batches()
     {
         foreach (var pair in Computed("low32Collisions"))
         {

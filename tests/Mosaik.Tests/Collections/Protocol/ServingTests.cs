@@ -35,13 +35,13 @@ public sealed class ServingTests
         _cluster.Execute("A", "something is committed");
         _cluster.Settle();
 
-        _cluster.Turn(leader, [.. Enumerable.Range(0, Pieces).Select(i => Asking(late, i * PieceItems))]);
+        _cluster.Turn(leader, [.. Enumerable.Range(0, Pieces).Select(i => FetchEvent(late, i * PieceItems))]);
         Assert.Equal([0], Served());
-        _cluster.Pass("A", TimeSpan.Zero);
+        _cluster.Advance("A", TimeSpan.Zero);
         Assert.Equal(Enumerable.Range(1, Pieces - 1).Select(i => i * PieceItems), Served());
     }
 
-    private static ClusterEvent Asking(ClusterNode from, int start)
+    private static ClusterEvent FetchEvent(ClusterNode from, int start)
     {
         var message = SnapshotMessage.FetchFrame(Anchor, start, start + PieceItems).Payload[1..].ToArray();
         return new ClusterEvent(

@@ -26,7 +26,7 @@ public sealed class SnapshotMessageTests
         {
             var message = vector.Text("message");
             if (!frames.Remove(message, out var frame))
-                frame = Assert.IsType<SnapshotMessage.Chunk>(Read(vector.Hex("bondPayload"))) is { } chunk ? Again(chunk, message) : null;
+                frame = Assert.IsType<SnapshotMessage.Chunk>(Read(vector.Hex("bondPayload"))) is { } chunk ? Reencode(chunk, message) : null;
             Assert.Equal(vector.Text("frame"), Convert.ToHexStringLower(frame!.Bytes.Span));
             Assert.NotNull(Read(vector.Hex("bondPayload")));
         }
@@ -41,16 +41,16 @@ public sealed class SnapshotMessageTests
         Assert.IsType<SnapshotMessage.Request>(Read(messages[0]));
         Assert.Equal(messages[0], SnapshotMessage.RequestFrame().Payload);
         var offer = Assert.IsType<SnapshotMessage.Offer>(Read(messages[2]));
-        Assert.Equal((At(1, 11), 10), (offer.Anchor, offer.Count));
-        Assert.Equal(messages[2], SnapshotMessage.OfferFrame(offer.Anchor, offer.Count, null).Payload);
+        Assert.Equal((At(1, 11), 10), (offer.LastIncluded, offer.Count));
+        Assert.Equal(messages[2], SnapshotMessage.OfferFrame(offer.LastIncluded, offer.Count, null).Payload);
         var fetch = Assert.IsType<SnapshotMessage.Fetch>(Read(messages[3]));
-        Assert.Equal(messages[3], SnapshotMessage.FetchFrame(fetch.Anchor, (int)fetch.Start, (int)fetch.End).Payload);
+        Assert.Equal(messages[3], SnapshotMessage.FetchFrame(fetch.LastIncluded, (int)fetch.Start, (int)fetch.End).Payload);
         var chunk = Assert.IsType<SnapshotMessage.Chunk>(Read(messages[4]));
-        Assert.Equal(messages[4], Again(chunk, "Map<string, ulong>").Payload);
+        Assert.Equal(messages[4], Reencode(chunk, "Map<string, ulong>").Payload);
     }
 
     [Fact]
-    public void A_request_says_what_is_there_to_those_who_can_read_it()
+    public void A_request_carries_its_log_position_only_for_extended_peers()
     {
         var lineage = UniqueId.From("lineage");
         var message = SnapshotMessage.RequestFrame(Anchor, lineage).Payload;
@@ -73,7 +73,7 @@ public sealed class SnapshotMessageTests
 
     private static SnapshotMessage? Read(byte[] payload) => SnapshotMessage.Read(payload.AsMemory(Math.Min(1, payload.Length)), isExtended: false);
 
-    private static SharedFrame Again(SnapshotMessage.Chunk chunk, string type)
+    private static SharedFrame Reencode(SnapshotMessage.Chunk chunk, string type)
     {
         var name = new[] { "Map<string, ulong>", "Vec<ulong>", "PriorityQueue<ulong, string, ulong>" }
             .FirstOrDefault(n => type.Contains(n, StringComparison.Ordinal)) ?? "Cell<string>";
@@ -83,7 +83,7 @@ public sealed class SnapshotMessageTests
             items.Add(Assert.IsAssignableFrom<StoredItem>(core.ReadItem(ref reader, out _)));
         var range = new ItemRange().Fill([.. items], long.MaxValue);
         Assert.Equal(items.Count, range.Count);
-        return SnapshotMessage.ChunkFrame(chunk.Anchor, (int)chunk.Offset, range);
+        return SnapshotMessage.ChunkFrame(chunk.LastIncluded, (int)chunk.Offset, range);
     }
 
     private static LogCursor At(ulong term, ulong index) => new(new Term(term), new LogIndex(index));

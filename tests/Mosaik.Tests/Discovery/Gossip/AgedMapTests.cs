@@ -8,7 +8,7 @@ public sealed class AgedMapTests
     private readonly AgedMap<int, string> _map = new();
 
     [Fact]
-    public void What_is_put_in_again_is_the_youngest()
+    public void A_reinserted_key_becomes_the_youngest()
     {
         for (var i = 0; i < 3; i++)
             _map.Put(i, $"{i}", TimeSpan.FromSeconds(i));
@@ -24,7 +24,7 @@ public sealed class AgedMapTests
     }
 
     [Fact]
-    public void What_was_removed_comes_back_in_its_new_place_alone()
+    public void A_removed_and_reinserted_key_appears_only_in_its_new_position()
     {
         _map.Put(1, "first", default);
         _map.Put(2, "other", default);
@@ -36,7 +36,7 @@ public sealed class AgedMapTests
     }
 
     [Fact]
-    public void Places_left_behind_are_swept()
+    public void Unused_slots_are_reclaimed()
     {
         for (var i = 0; i < 1000; i++)
         {

@@ -137,7 +137,7 @@ public sealed class GossipCodecTests
     }
 
     [Fact]
-    public void What_must_be_rejected_is()
+    public void Invalid_vectors_are_rejected()
     {
         foreach (var vector in GossipVectors.Each("must_reject"))
         {
@@ -152,7 +152,7 @@ public sealed class GossipCodecTests
     }
 
     [Fact]
-    public void What_must_be_accepted_is()
+    public void Valid_edge_case_vectors_are_accepted()
     {
         foreach (var vector in GossipVectors.Each("must_accept"))
         {
@@ -186,7 +186,7 @@ public sealed class GossipCodecTests
     }
 
     [Fact]
-    public void A_hundred_thousand_mutated_messages_never_escape_the_decoder()
+    public void A_hundred_thousand_mutated_messages_never_make_the_decoder_throw()
     {
         byte[][] images = [.. GossipVectors.Each("messages").Select(v => v.Hex("frame")[4..])];
         int accepted = 0, refused = 0;
@@ -209,7 +209,7 @@ public sealed class GossipCodecTests
     }
 
     [Fact]
-    public void Mutated_peer_data_never_escape_the_decoder()
+    public void Mutated_peer_data_never_makes_the_decoder_throw()
     {
         byte[][] images = [.. GossipVectors.Each("addr_info").Select(v => v.Hex("hex"))];
         for (var i = 0; i < images.Length; i++)
@@ -223,7 +223,7 @@ public sealed class GossipCodecTests
     }
 
     [Fact]
-    public void Of_a_long_list_only_the_first_peers_are_taken()
+    public void A_long_peer_list_is_truncated()
     {
         List<GossipPeerInfo> nodes = [.. Enumerable.Range(0, 40).Select(i => new GossipPeerInfo(Peers.Of(i), null))];
         var frame = GossipCodec.Encode(new ShuffleReplyMessage(nodes));

@@ -18,13 +18,13 @@ public sealed class GossipConnectionTests
     /// When two nodes leave together, the connection can close before Disconnect is written. The leaving node's wait must still complete.
     /// </summary>
     [Fact]
-    public void What_stands_behind_a_message_that_cannot_be_sent_is_over() => GossipWorld.Run(async world =>
+    public void A_flush_queued_behind_an_unsendable_message_completes() => GossipWorld.Run(async world =>
     {
         var node = await world.StartAsync();
         var options = new GossipOptions();
         var context = GossipContext.Of(
             node.Local, options, new SimulationRandom(1), MosaikDiagnostics.MeterOf(null), node.Logger);
-        var transport = new EndedTransport(node.Id, world.Scheduler);
+        var transport = new ClosedConnection(node.Id, world.Scheduler);
         var connection = new GossipConnection(
             transport, context, new GossipInbox(options, world.Scheduler), new LogLimiter(world.Scheduler.TimeProvider));
         var acknowledged = new Completion(world.Scheduler);
@@ -37,7 +37,7 @@ public sealed class GossipConnectionTests
     });
 
     /// <summary>A closed connection whose WaitClosedAsync has not completed yet.</summary>
-    private sealed class EndedTransport(PeerId peer, TaskScheduler scheduler) : ITransportConnection
+    private sealed class ClosedConnection(PeerId peer, TaskScheduler scheduler) : ITransportConnection
     {
         public Completion<TransportCloseInfo> Closed { get; } = new(scheduler);
 

@@ -30,7 +30,7 @@ public sealed class GossipCoreTests
     }
 
     [Fact]
-    public void A_connection_is_given_up_by_the_last_topic()
+    public void A_peer_is_disconnected_when_its_last_topic_drops_it()
     {
         foreach (var topic in (TopicId[])[Peers.Topic, Other])
         {
@@ -79,7 +79,7 @@ public sealed class GossipCoreTests
     }
 
     [Fact]
-    public void What_we_tell_of_ourselves_changes_everywhere()
+    public void Updated_peer_data_applies_to_all_topics()
     {
         var data = new PeerData([0, 0]);
         _core.Join(Peers.Topic, []);
@@ -93,7 +93,7 @@ public sealed class GossipCoreTests
 
     [Fact]
     [Slow]
-    public void Whatever_comes_the_rules_hold()
+    public void Invariants_hold_under_random_input()
     {
         for (ulong seed = 0; seed < 20; seed++)
         {
@@ -150,7 +150,7 @@ public sealed class GossipCoreTests
         PeerId[] roles = [.. members.Active, .. members.Passive, .. members.Pending];
         Assert.DoesNotContain(Peers.Of(Me), roles);
         Assert.Empty(members.Known.Except(roles));
-        Assert.Empty(members.AliveMarks.Except(members.Passive));
+        Assert.Empty(members.KnownAlive.Except(members.Passive));
         Assert.Equal(members.Active.Order(), topic.Broadcasts.Eager.Concat(topic.Broadcasts.Lazy).Order());
         foreach (var effect in core.Effects)
         {

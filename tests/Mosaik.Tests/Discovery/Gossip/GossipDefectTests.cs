@@ -18,7 +18,7 @@ public sealed class GossipDefectTests
     {
         var node = await world.StartAsync();
         var peer = world.Raw("peer");
-        node.Knows(peer.Id, peer.Addresses);
+        node.AddAddresses(peer.Id, peer.Addresses);
         return (node, peer, await node.Driver.SubscribeAsync(Topic, [peer.Id]));
     }
 
@@ -37,11 +37,11 @@ public sealed class GossipDefectTests
     {
         var node = await world.StartAsync();
         var peer = world.Raw("peer");
-        node.Knows(peer.Id, [TransportAddress.Parse("10.9.9.9:1")]); // nobody answers there
+        node.AddAddresses(peer.Id, [TransportAddress.Parse("10.9.9.9:1")]); // nobody answers there
         var topic = await node.Driver.SubscribeAsync(Topic, []);
         for (var i = 0; i < 70; i++)
             await topic.JoinPeersAsync([peer.Id]);
-        node.Knows(peer.Id, peer.Addresses);
+        node.AddAddresses(peer.Id, peer.Addresses);
         peer.Accept();
         await world.UntilAsync(() => peer.Count<JoinMessage>() > 0, "a later dial succeeds", 30);
         Assert.InRange(peer.Count<JoinMessage>(), 1, 63);
@@ -63,7 +63,7 @@ public sealed class GossipDefectTests
     });
 
     [Fact]
-    public void Without_a_join_that_waits_the_dial_ends() => GossipWorld.Run(async world =>
+    public void Withdrawing_the_last_pending_join_cancels_the_dial() => GossipWorld.Run(async world =>
     {
         (var node, var peer, var topic) = await DialSilentPeerAsync(world);
         await topic.WithdrawJoinsAsync([peer.Id]);
@@ -75,12 +75,12 @@ public sealed class GossipDefectTests
     });
 
     [Fact]
-    public void A_peer_that_died_outside_the_active_view_is_dialled_anew() => GossipWorld.Run(async world =>
+    public void A_peer_that_disconnected_outside_the_active_view_is_redialed() => GossipWorld.Run(async world =>
     {
         var node = await world.StartAsync();
         var peer = world.Raw("peer");
         peer.Accept();
-        node.Knows(peer.Id, peer.Addresses);
+        node.AddAddresses(peer.Id, peer.Addresses);
         var topic = await node.Driver.SubscribeAsync(Topic, [peer.Id]);
         await world.UntilAsync(() => peer.Count<JoinMessage>() == 1, "the first Join");
         Assert.Empty(topic.Neighbors); // it does not answer
@@ -109,7 +109,7 @@ public sealed class GossipDefectTests
     });
 
     [Fact]
-    public void A_lingering_connection_is_revived_and_not_dialled_anew() => GossipWorld.Run(async world =>
+    public void A_lingering_connection_is_reused() => GossipWorld.Run(async world =>
     {
         var node = await world.StartAsync();
         var topic = await node.Driver.SubscribeAsync(Topic, []);
@@ -146,7 +146,7 @@ public sealed class GossipDefectTests
     });
 
     [Fact]
-    public void A_peer_that_takes_nothing_is_dropped_and_harms_nobody() => GossipWorld.Run(async world =>
+    public void A_peer_that_never_reads_is_dropped_without_affecting_others() => GossipWorld.Run(async world =>
     {
         world.Transports.StreamWindow = 64 * 1024;
         var nodes = await world.StartAsync(2);
@@ -175,7 +175,7 @@ public sealed class GossipDefectTests
     });
 
     [Fact]
-    public void A_stream_without_header_does_not_hold_up_the_others() => GossipWorld.Run(async world =>
+    public void A_stream_without_a_header_does_not_block_other_streams() => GossipWorld.Run(async world =>
     {
         var node = await world.StartAsync();
         var reader = new TopicReader(world, await node.Driver.SubscribeAsync(Topic, []));
@@ -232,7 +232,7 @@ public sealed class GossipDefectTests
     });
 
     [Fact]
-    public void What_must_be_rejected_ends_the_connection_and_nothing_else() => GossipWorld.Run(async world =>
+    public void An_invalid_frame_closes_only_its_connection() => GossipWorld.Run(async world =>
     {
         var nodes = await world.StartAsync(2);
         var topic = await nodes[0].Driver.SubscribeAsync(Topic, []);
@@ -302,7 +302,7 @@ public sealed class GossipDefectTests
     });
 
     [Fact]
-    public void A_connection_that_wants_nothing_is_closed() => GossipWorld.Run(async world =>
+    public void An_unused_connection_is_closed() => GossipWorld.Run(async world =>
     {
         var node = await world.StartAsync();
         await node.Driver.SubscribeAsync(Topic, []);

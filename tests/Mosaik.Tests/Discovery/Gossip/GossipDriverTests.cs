@@ -13,7 +13,7 @@ public sealed class GossipDriverTests
     private static TopicId Topic => GossipWorld.Topic;
 
     [Fact]
-    public void Three_nodes_hear_each_other() => GossipWorld.Run(async world =>
+    public void Three_nodes_exchange_broadcasts() => GossipWorld.Run(async world =>
     {
         var nodes = await world.StartAsync(3);
         var readers = await SubscribeAsync(world, nodes);
@@ -37,7 +37,7 @@ public sealed class GossipDriverTests
     });
 
     [Fact]
-    public void Twenty_nodes_with_one_bootstrap_peer_all_hear_everybody() => GossipWorld.Run(async world =>
+    public void Twenty_nodes_with_one_bootstrap_peer_receive_all_broadcasts() => GossipWorld.Run(async world =>
     {
         var nodes = await world.StartAsync(20);
         var readers = await SubscribeAsync(world, nodes);
@@ -84,7 +84,7 @@ public sealed class GossipDriverTests
         await readers[0].NextAsync<GossipEvent.NeighborDown>(40);
 
         var again = await world.StartAsync(key: nodes[1].Local.SecretKey);
-        again.Knows(nodes[0]);
+        again.AddAddresses(nodes[0]);
         var reader = new TopicReader(world, await again.Driver.SubscribeAsync(Topic, [nodes[0].Id]));
         Assert.Equal(new GossipEvent.NeighborUp(again.Id), await readers[0].NextAsync());
         await readers[0].Topic.BroadcastAsync(Bytes("welcome"), GossipScope.Swarm);
@@ -92,7 +92,7 @@ public sealed class GossipDriverTests
     });
 
     [Fact]
-    public void The_second_name_of_the_protocol_is_served_too() => GossipWorld.Run(async world =>
+    public void The_alias_ALPN_is_accepted() => GossipWorld.Run(async world =>
     {
         var node = await world.StartAsync();
         var reader = new TopicReader(world, await node.Driver.SubscribeAsync(Topic, []));
@@ -104,11 +104,11 @@ public sealed class GossipDriverTests
     });
 
     [Fact]
-    public void A_third_node_is_found_through_what_peers_tell_of_it() => GossipWorld.Run(async world =>
+    public void A_third_node_is_found_through_forwarded_peer_data() => GossipWorld.Run(async world =>
     {
         GossipNode a = await world.StartAsync(), b = await world.StartAsync(), c = await world.StartAsync();
-        b.Knows(a);
-        c.Knows(a);
+        b.AddAddresses(a);
+        c.AddAddresses(a);
         Assert.Empty(b.Local.ResolveKnown(c.Id));
         var ta = await a.Driver.SubscribeAsync(Topic, []);
         var tb = await b.Driver.SubscribeAsync(Topic, [a.Id]);
@@ -201,14 +201,14 @@ public sealed class GossipDriverTests
         var early = await RawGossipPeer.OpenAsync(connection, Topic, new JoinMessage(null));
         await RawGossipPeer.OpenAsync(connection, TopicId.Of("elsewhere"), new JoinMessage(null), Payload("x"));
         await world.DelayAsync(2);
-        Assert.Empty(peer.Heard);
+        Assert.Empty(peer.Received);
         Assert.Null(connection.CloseInfo);
 
         // The stream stayed open, so it works as soon as the topic is subscribed.
         var topic = await node.Driver.SubscribeAsync(Topic, []);
         await RawGossipPeer.SendAsync(early, new JoinMessage(null));
         await world.UntilAsync(() => topic.Neighbors.Contains(peer.Id), "the neighbor");
-        Assert.All(peer.Heard, h => Assert.Equal(Topic, h.Topic));
+        Assert.All(peer.Received, h => Assert.Equal(Topic, h.Topic));
     });
 
     [Fact]
@@ -228,7 +228,7 @@ public sealed class GossipDriverTests
     });
 
     [Fact]
-    public void Leaving_says_goodbye_and_closes_with_no_error() => GossipWorld.Run(async world =>
+    public void Leaving_sends_Disconnect_and_closes_without_an_error() => GossipWorld.Run(async world =>
     {
         var node = await world.StartAsync();
         var topic = await node.Driver.SubscribeAsync(Topic, []);
@@ -239,8 +239,8 @@ public sealed class GossipDriverTests
         var end = await connection.WaitClosedAsync();
         Assert.Equal(CloseCode.None, end.RemoteCode);
         Assert.Equal(
-            [GossipMessageKind.ShuffleReply, GossipMessageKind.Disconnect], peer.Heard.TakeLast(2).Select(static h => h.Message.Kind));
-        Assert.Equal(new DisconnectMessage(false), peer.Heard[^1].Message);
+            [GossipMessageKind.ShuffleReply, GossipMessageKind.Disconnect], peer.Received.TakeLast(2).Select(static h => h.Message.Kind));
+        Assert.Equal(new DisconnectMessage(false), peer.Received[^1].Message);
         Assert.Equal(peer.Streams, peer.Finished);
         while (topic.Events.TryRead(out _))
         {
@@ -253,7 +253,7 @@ public sealed class GossipDriverTests
     });
 
     [Fact]
-    public void Leaving_does_not_wait_for_those_who_are_gone() => GossipWorld.Run(async world =>
+    public void Leaving_does_not_wait_for_unreachable_peers() => GossipWorld.Run(async world =>
     {
         var nodes = await world.StartAsync(2);
         var first = await nodes[0].Driver.SubscribeAsync(Topic, []);
@@ -266,13 +266,13 @@ public sealed class GossipDriverTests
         var start = world.Scheduler.Now;
         await nodes[0].Driver.LeaveAsync(CancellationToken.None);
         Assert.Equal(0.5, (world.Scheduler.Now - start).TotalSeconds, 1);
-        Assert.Equal(new DisconnectMessage(false), living.Heard[^1].Message);
+        Assert.Equal(new DisconnectMessage(false), living.Received[^1].Message);
         Assert.Single(nodes[0].Logger.Lines, static l => l.Id == 2109);
         world.Transports.Links.Heal();
     });
 
     [Fact]
-    public void A_new_address_is_told_from_then_on() => GossipWorld.Run(async world =>
+    public void Later_messages_carry_a_changed_address() => GossipWorld.Run(async world =>
     {
         var node = await world.StartAsync();
         await node.Driver.SubscribeAsync(Topic, []);
@@ -281,9 +281,9 @@ public sealed class GossipDriverTests
         var moved = new EndpointAddress(node.Id, TransportAddress.Parse("203.0.113.9:4433"));
         node.Driver.OnAddressChanged(moved);
         await second.JoinAsync(node);
-        var before = first.Heard.Select(static h => h.Message).OfType<NeighborMessage>().First().Data;
+        var before = first.Received.Select(static h => h.Message).OfType<NeighborMessage>().First().Data;
         Assert.Equal(PeerDataCodec.Encode(node.Local.Address), before);
-        var after = second.Heard.Select(static h => h.Message).OfType<NeighborMessage>().First().Data;
+        var after = second.Received.Select(static h => h.Message).OfType<NeighborMessage>().First().Data;
         Assert.Equal(PeerDataCodec.Encode(moved), after);
     });
 
@@ -292,7 +292,7 @@ public sealed class GossipDriverTests
     {
         var options = new GossipOptions { SubscriberQueueCapacity = 10 };
         GossipNode a = await world.StartAsync(), b = await world.StartAsync(options);
-        b.Knows(a);
+        b.AddAddresses(a);
         var sender = await a.Driver.SubscribeAsync(Topic, []);
         var reader = new TopicReader(world, await b.Driver.SubscribeAsync(Topic, [a.Id]));
         await reader.NextAsync<GossipEvent.NeighborUp>();

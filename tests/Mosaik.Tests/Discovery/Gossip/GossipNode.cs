@@ -34,10 +34,10 @@ internal sealed class GossipNode : ISubsystem
 
     public PeerId Id => _network.Local.Id;
 
-    public void Knows(PeerId peer, IEnumerable<TransportAddress> addresses) =>
+    public void AddAddresses(PeerId peer, IEnumerable<TransportAddress> addresses) =>
         Local.UpdateAddresses((book, now) => book.Add(peer, AddressSource.Explicit, addresses, now));
 
-    public void Knows(GossipNode other) => Knows(other.Id, other.Local.Address.Addresses);
+    public void AddAddresses(GossipNode other) => AddAddresses(other.Id, other.Local.Address.Addresses);
 
     public ValueTask StartAsync(CancellationToken cancellationToken)
     {

@@ -37,7 +37,7 @@ public sealed class GossipOptionsTests
     };
 
     [Theory, MemberData(nameof(Wrong))]
-    public async Task A_setting_that_cannot_work_is_named(string property, GossipOptions options)
+    public async Task An_invalid_option_is_named_in_the_exception(string property, GossipOptions options)
     {
         var settings = new NetworkOptions { Discovery = new DiscoveryOptions { Gossip = options } };
         var error = await Assert.ThrowsAsync<MosaikConfigurationException>(

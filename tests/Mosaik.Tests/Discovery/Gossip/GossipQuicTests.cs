@@ -11,7 +11,7 @@ public sealed class GossipQuicTests
     private static TopicId Topic => GossipWorld.Topic;
 
     [Fact]
-    public void Nodes_hear_each_other_over_lossy_links() => GossipWorld.Run(
+    public void Nodes_exchange_broadcasts_over_lossy_links() => GossipWorld.Run(
         async world =>
         {
             var nodes = await world.StartAsync(6);
@@ -36,7 +36,7 @@ public sealed class GossipQuicTests
         });
 
     [Fact]
-    public void A_node_leaves_and_one_that_was_cut_off_is_missed() => GossipWorld.Run(
+    public void Departed_and_aborted_nodes_are_removed_from_the_neighbors() => GossipWorld.Run(
         async world =>
         {
             var nodes = await world.StartAsync(3);
@@ -55,9 +55,9 @@ public sealed class GossipQuicTests
         new LinkConditions { MinLatency = TimeSpan.FromMilliseconds(5), MaxLatency = TimeSpan.FromMilliseconds(10) });
 
     [Fact]
-    public async Task Three_nodes_hear_each_other_over_udp()
+    public async Task Three_nodes_exchange_broadcasts_over_udp()
     {
-        using var limit = new CancellationTokenSource(BusyMachine.Patience);
+        using var limit = new CancellationTokenSource(BusyMachine.Timeout);
         var settings = new NetworkOptions { BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] };
         var nodes = new GossipNode[3];
         var topics = new IGossipTopic[3];
@@ -69,7 +69,7 @@ public sealed class GossipQuicTests
                 await Network.StartAsync(
                     GossipWorld.App, settings, network => [nodes[n] = new GossipNode(network, new GossipOptions(), settings)], limit.Token);
                 if (i > 0)
-                    nodes[i].Knows(nodes[0]);
+                    nodes[i].AddAddresses(nodes[0]);
                 topics[i] = await nodes[i].Driver.SubscribeAsync(Topic, i == 0 ? [] : [nodes[0].Id], limit.Token);
             }
 

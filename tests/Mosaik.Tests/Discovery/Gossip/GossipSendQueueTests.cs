@@ -30,20 +30,20 @@ public sealed class GossipSendQueueTests
                 items.Clear();
             }
         });
-        Pass(1);
+        Advance(1);
     }
 
     [Fact]
-    public void Broadcasts_that_follow_each_other_leave_together()
+    public void Consecutive_broadcasts_are_batched()
     {
         Put(GossipMessageKind.Gossip);
-        Pass(3);
+        Advance(3);
         Put(GossipMessageKind.Gossip);
-        Pass(3);
+        Advance(3);
         Put(GossipMessageKind.IHave);
-        Pass(20);
+        Advance(20);
         Put(GossipMessageKind.Prune);
-        Pass(1);
+        Advance(1);
         Assert.Equal(["1 ms: Gossip", "11 ms: Gossip IHave", "27 ms: Prune"], _taken);
     }
 
@@ -51,40 +51,40 @@ public sealed class GossipSendQueueTests
     public void Membership_and_the_end_of_streams_do_not_wait()
     {
         Put(GossipMessageKind.Gossip);
-        Pass(2);
+        Advance(2);
         Put(GossipMessageKind.Gossip);
-        Pass(2);
+        Advance(2);
         Put(GossipMessageKind.Neighbor);
-        Pass(1);
+        Advance(1);
         Put(GossipMessageKind.Graft);
-        Pass(1);
+        Advance(1);
         _queue.Finish();
-        Pass(1);
+        Advance(1);
         Assert.Equal(["1 ms: Gossip", "5 ms: Gossip Neighbor", "7 ms: Graft mark"], _taken);
     }
 
     [Fact]
-    public void Half_of_the_room_is_not_left_to_wait()
+    public void A_half_full_queue_is_flushed_immediately()
     {
         Put(GossipMessageKind.Gossip);
-        Pass(1);
+        Advance(1);
         for (var i = 0; i < Capacity / 2; i++)
             Put(GossipMessageKind.Gossip);
-        Pass(1);
+        Advance(1);
         Assert.Equal(["1 ms: Gossip", "2 ms: Gossip Gossip Gossip Gossip"], _taken);
         Assert.Equal(1 + (Capacity / 2), _queue.DequeuedCount);
     }
 
     [Fact]
-    public void Who_gathers_hears_of_the_end()
+    public void Completing_the_queue_wakes_a_sender_that_is_batching()
     {
         Put(GossipMessageKind.Gossip);
-        Pass(1);
+        Advance(1);
         Put(GossipMessageKind.Gossip);
-        Pass(1);
+        Advance(1);
         Assert.False(_sender.IsCompleted);
         _queue.Complete();
-        Pass(1);
+        Advance(1);
         Assert.True(_sender.IsCompletedSuccessfully);
         Assert.Single(_taken);
         Assert.Equal(0, _world.PendingTimers);
@@ -92,5 +92,5 @@ public sealed class GossipSendQueueTests
 
     private void Put(GossipMessageKind kind) => Assert.True(_queue.Enqueue(new Outgoing(Peers.Topic, kind, [])));
 
-    private void Pass(int milliseconds) => _world.RunFor(TimeSpan.FromMilliseconds(milliseconds));
+    private void Advance(int milliseconds) => _world.RunFor(TimeSpan.FromMilliseconds(milliseconds));
 }

@@ -118,7 +118,7 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
     });
 
     [Fact]
-    public void Nothing_is_left_of_peers_that_come_and_go() => ForSeeds(3, seed =>
+    public void Peer_churn_leaks_no_state() => ForSeeds(3, seed =>
     {
         // Churn: over about an hour, 100 peers pass through a swarm of 20.
         var world = new GossipSimulator(seed, upstreamExact: false);
@@ -138,7 +138,7 @@ public sealed class GossipSimulationTests(ITestOutputHelper output)
             var membership = topic.Membership;
             PeerId[] roles = [.. membership.Active, .. membership.Passive, .. membership.Pending];
             Assert.Superset(membership.Known.ToHashSet(), roles.ToHashSet());
-            Assert.Superset(membership.AliveMarks.ToHashSet(), membership.Passive.ToHashSet());
+            Assert.Superset(membership.KnownAlive.ToHashSet(), membership.Passive.ToHashSet());
             Assert.Superset(topic.Broadcasts.Eager.Concat(topic.Broadcasts.Lazy).ToHashSet(), membership.Active.ToHashSet());
         }
     });

@@ -75,7 +75,7 @@ internal sealed class GossipWorld : IDisposable
         foreach (var a in nodes)
         {
             foreach (var b in nodes.Where(b => b != a))
-                a.Knows(b);
+                a.AddAddresses(b);
         }
 
         return nodes;

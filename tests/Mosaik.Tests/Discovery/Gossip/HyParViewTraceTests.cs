@@ -14,7 +14,7 @@ public sealed class HyParViewTraceTests
     public HyParViewTraceTests() => _core = Make();
 
     [Fact]
-    public void A_join_is_sent_to_whom_it_is_asked_for()
+    public void A_join_is_sent_to_the_given_peer()
     {
         _core.Join([Peers.Of('A')]);
         Expect("Send(A, Join)");
@@ -28,7 +28,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void The_news_goes_to_the_other_neighbors()
+    public void A_join_is_forwarded_to_the_other_neighbors()
     {
         Activate("J");
         Receive('K', new JoinMessage(null));
@@ -36,7 +36,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void A_newcomer_becomes_a_neighbor_when_it_answers()
+    public void A_joining_peer_becomes_a_neighbor_when_it_replies()
     {
         Activate("S");
         Receive('S', new ForwardJoinMessage(Peers.Info('P'), 6));
@@ -47,7 +47,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void Half_way_the_newcomer_goes_into_the_reserve()
+    public void A_joining_peer_enters_the_passive_view_halfway_through_the_walk()
     {
         Activate("ST");
         Receive('S', new ForwardJoinMessage(Peers.Info('P'), 3));
@@ -56,7 +56,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void Where_the_walk_ends_the_newcomer_is_asked()
+    public void The_last_node_of_a_walk_sends_a_neighbor_request()
     {
         Activate("STU");
         Receive('S', new ForwardJoinMessage(Peers.Info('P'), 0));
@@ -64,7 +64,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void A_low_request_is_refused_when_there_is_no_room()
+    public void A_low_priority_request_is_rejected_when_the_active_view_is_full()
     {
         Activate("ABCDE");
         Receive('F', new NeighborMessage(NeighborPriority.Low, null));
@@ -72,7 +72,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void A_high_request_takes_the_place_of_somebody()
+    public void A_high_priority_request_evicts_a_neighbor()
     {
         Activate("ABCDE");
         Receive('F', new NeighborMessage(NeighborPriority.High, null));
@@ -81,44 +81,44 @@ public sealed class HyParViewTraceTests
         Expect(
             $"NeighborDown({v})", $"Send({v}, ShuffleReply 4)", $"Send({v}, Disconnect alive)", $"DisconnectPeer({v})",
             "NeighborUp(F)", "Send(F, Neighbor High)");
-        Assert.Contains(victim, _core.AliveMarks);
+        Assert.Contains(victim, _core.KnownAlive);
     }
 
     [Fact]
-    public void A_neighbor_that_leaves_alive_is_kept_in_reserve()
+    public void A_neighbor_that_disconnects_alive_moves_to_the_passive_view()
     {
         Activate("AC");
-        Reserve("B", from: 'A');
+        AddPassive("B", from: 'A');
         Receive('A', new DisconnectMessage(true));
         Expect("NeighborDown(A)", "DisconnectPeer(A)", "Send(B, Neighbor Low)", "Schedule(500 ms, B)");
         Assert.Contains(Peers.Of('A'), _core.Passive);
-        Assert.Contains(Peers.Of('A'), _core.AliveMarks);
+        Assert.Contains(Peers.Of('A'), _core.KnownAlive);
 
         _core.OnPeerDisconnected(Peers.Of('A'));
         Expect();
         Assert.Contains(Peers.Of('A'), _core.Passive);
-        Assert.Empty(_core.AliveMarks);
+        Assert.Empty(_core.KnownAlive);
         _core.OnPeerDisconnected(Peers.Of('A'));
         Expect();
         Assert.DoesNotContain(Peers.Of('A'), _core.Passive);
     }
 
     [Fact]
-    public void A_neighbor_that_leaves_for_good_is_forgotten()
+    public void A_neighbor_that_quits_is_removed()
     {
         Activate("A");
-        Reserve("B", from: 'A');
+        AddPassive("B", from: 'A');
         Receive('A', new DisconnectMessage(false));
         Expect("NeighborDown(A)", "DisconnectPeer(A)", "Send(B, Neighbor High)", "Schedule(500 ms, B)");
         Assert.Equal(["B"], Peers.Text(_core.Passive));
-        Assert.DoesNotContain(Peers.Of('A'), _core.AliveMarks);
+        Assert.DoesNotContain(Peers.Of('A'), _core.KnownAlive);
     }
 
     [Fact]
-    public void Who_does_not_answer_makes_room_for_the_next()
+    public void After_a_request_times_out_the_next_passive_peer_is_tried()
     {
         Activate("A");
-        Reserve("BD", from: 'A');
+        AddPassive("BD", from: 'A');
         Receive('A', new ShuffleReplyMessage([]));
         var first = Assert.Single(Peers.Text([.. _core.Passive.Where(_core.Pending.Contains)]));
         Expect($"Send({first}, Neighbor Low)", $"Schedule(500 ms, {first})");
@@ -130,7 +130,7 @@ public sealed class HyParViewTraceTests
 
     [Theory]
     [InlineData("F"), InlineData("FX"), InlineData("ABCDF")]
-    public void Where_a_shuffle_ends_as_many_are_told_back(string active)
+    public void A_shuffle_reply_lists_as_many_peers_as_the_request(string active)
     {
         Activate(active);
         List<GossipPeerInfo> nodes = [.. "GHIJKNOP".Select(c => Peers.Info(c))];
@@ -140,7 +140,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void A_shuffle_goes_on_to_somebody_else_or_nowhere()
+    public void A_shuffle_is_never_forwarded_to_its_sender_or_origin()
     {
         Activate("FX");
         Receive('F', new ShuffleMessage(Peers.Of('O'), [Peers.Info('O')], 6));
@@ -153,7 +153,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void A_reply_of_a_stranger_is_used_and_the_stranger_let_go()
+    public void A_shuffle_reply_from_a_non_neighbor_is_used_and_the_sender_disconnected()
     {
         Receive('S', new ShuffleReplyMessage([Peers.Info('B')]));
         Expect("Send(B, Neighbor High)", "Schedule(500 ms, B)", "DisconnectPeer(S)");
@@ -161,7 +161,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void Who_quits_says_so_and_tells_of_others()
+    public void Quitting_sends_ShuffleReply_and_Disconnect_to_each_neighbor()
     {
         Activate("AB");
         _core.Quit();
@@ -180,12 +180,12 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void A_neighbor_whose_answer_is_open_counts_once()
+    public void A_neighbor_with_a_pending_reply_is_counted_once()
     {
         // Having answered four requests, each of the four is active and pending.
         Activate("ABCD");
         Assert.Equal(4, _core.Pending.Count);
-        Reserve("P", from: 'A');
+        AddPassive("P", from: 'A');
         Receive('A', new ShuffleReplyMessage([]));
         Expect("Send(P, Neighbor Low)", "Schedule(500 ms, P)");
 
@@ -198,7 +198,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void What_was_known_of_a_peer_goes_with_its_last_role()
+    public void Peer_data_is_removed_when_the_peer_leaves_its_last_view()
     {
         var data = new PeerData([0, 0]);
         Activate("AC");
@@ -224,7 +224,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void Nobody_makes_us_speak_to_ourselves()
+    public void A_node_never_sends_to_itself()
     {
         Activate("ST");
         _core.Join([Peers.Of(Me), Peers.Of('A')]);
@@ -247,7 +247,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void A_neighbor_that_starts_anew_is_answered()
+    public void A_restarted_neighbor_is_answered()
     {
         Activate("JK"); // their replies are pending
         Receive('J', new JoinMessage(null));
@@ -257,14 +257,14 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void What_was_open_with_a_peer_ends_with_the_last_connection()
+    public void Pending_state_is_cleared_when_the_last_connection_closes()
     {
         Activate("ABCDE"); // all five replies are pending
         Receive('F', new JoinMessage(null));
         var victim = Assert.Single(_core.Passive);
         _core.OnConnectionsEnded(victim);
         Assert.Equal([victim], _core.Passive);
-        Assert.Empty(_core.AliveMarks);
+        Assert.Empty(_core.KnownAlive);
         Assert.DoesNotContain(victim, _core.Pending);
         _effects.Clear();
         _core.OnConnectionsEnded(Peers.Of('F')); // a neighbor without connections is dropped
@@ -272,10 +272,10 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void Who_has_refused_is_asked_again_only_after_the_next_shuffle()
+    public void A_peer_that_rejected_a_request_is_retried_only_after_the_next_shuffle()
     {
         Activate("A");
-        Reserve("BCD", from: 'A');
+        AddPassive("BCD", from: 'A');
         Receive('A', new ShuffleReplyMessage([]));
         var asked = 0;
         while (_effects.OfType<GossipEffect.Send>().FirstOrDefault(IsRequest) is { } request)
@@ -300,7 +300,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void An_answer_that_crosses_our_parting_makes_nobody_a_neighbor()
+    public void A_reply_that_crosses_a_Disconnect_adds_no_neighbor()
     {
         var core = Make(capacity: 1);
         core.Receive(Peers.Of('J'), new JoinMessage(null));
@@ -329,7 +329,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void Who_takes_us_for_a_neighbor_without_being_one_is_told_once_per_shuffle()
+    public void A_one_sided_neighbor_gets_one_Disconnect_per_shuffle()
     {
         Activate("A");
         Receive('F', new ForwardJoinMessage(Peers.Info('P'), 6));
@@ -349,7 +349,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void A_walk_is_never_longer_than_ours()
+    public void A_walk_is_capped_at_the_local_walk_length()
     {
         Activate("ST");
         Receive('S', new ForwardJoinMessage(Peers.Info('P'), ushort.MaxValue));
@@ -359,7 +359,7 @@ public sealed class HyParViewTraceTests
     }
 
     [Fact]
-    public void Data_are_told_once_and_large_ones_never()
+    public void Peer_data_is_reported_once_and_oversized_data_is_rejected()
     {
         var data = new PeerData([0, 1, 0, 10, 0, 0, 1, 5]);
         Receive('J', new JoinMessage(data));
@@ -373,7 +373,7 @@ public sealed class HyParViewTraceTests
 
     [Theory]
     [InlineData(512), InlineData(4096)]
-    public void Whatever_peers_tell_of_themselves_every_message_fits_a_frame(int maxMessageSize)
+    public void Every_message_fits_a_frame_with_maximum_peer_data(int maxMessageSize)
     {
         var options = new GossipOptions { MaxMessageSize = maxMessageSize };
         var data = new PeerData(new byte[PeerData.LimitFor(maxMessageSize)]);
@@ -426,7 +426,7 @@ public sealed class HyParViewTraceTests
     }
 
     /// <summary>Adds peers to the passive view without sending them requests.</summary>
-    private void Reserve(string peers, char from)
+    private void AddPassive(string peers, char from)
     {
         Receive(from, new ShuffleMessage(Peers.Of(from), [.. peers.Select(c => Peers.Info(c))], 0));
         _effects.Clear();

@@ -24,7 +24,7 @@ public sealed class KnownPayloadsTests
 
     [Fact]
     [Slow]
-    public void What_is_asked_for_outlives_what_is_not()
+    public void Recently_used_payloads_survive_eviction()
     {
         var known = new KnownPayloads();
         for (var i = 0; i < 3 * KnownPayloads.MaxCount; i++)

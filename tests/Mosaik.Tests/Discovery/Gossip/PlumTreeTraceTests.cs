@@ -37,7 +37,7 @@ public sealed class PlumTreeTraceTests
     }
 
     [Fact]
-    public void A_foreign_id_has_no_effect()
+    public void A_payload_with_a_wrong_id_is_rejected()
     {
         Neighbors("B");
         var good = Payload(0);
@@ -64,7 +64,7 @@ public sealed class PlumTreeTraceTests
     }
 
     [Fact]
-    public void Who_repeats_a_payload_becomes_lazy()
+    public void A_peer_that_sends_a_duplicate_becomes_lazy()
     {
         Neighbors("B");
         var payload = Payload(0);
@@ -77,7 +77,7 @@ public sealed class PlumTreeTraceTests
     }
 
     [Fact]
-    public void Of_payloads_under_way_together_the_one_with_the_smallest_id_decides()
+    public void Among_concurrent_payloads_only_the_smallest_id_triggers_a_prune()
     {
         Neighbors("BC");
         BroadcastMessage[] payloads = [.. Enumerable.Range(0, 3).Select(_ => Payload(0)).OrderBy(static p => p.Id.Value)];
@@ -100,7 +100,7 @@ public sealed class PlumTreeTraceTests
     }
 
     [Fact]
-    public void A_payload_that_does_not_come_is_asked_for_in_turn()
+    public void A_missing_payload_is_requested_from_each_announcer_in_turn()
     {
         Neighbors("BC");
         var payload = Payload(0);
@@ -117,7 +117,7 @@ public sealed class PlumTreeTraceTests
     }
 
     [Fact]
-    public void Announcements_are_gathered()
+    public void Announcements_are_batched()
     {
         Neighbors("BC");
         MakeLazy('B');
@@ -176,7 +176,7 @@ public sealed class PlumTreeTraceTests
     }
 
     [Fact]
-    public void A_stranger_moves_nobody()
+    public void A_non_neighbor_cannot_change_the_tree()
     {
         Neighbors("BC");
         var payload = Payload(0);
@@ -202,7 +202,7 @@ public sealed class PlumTreeTraceTests
     }
 
     [Fact]
-    public void A_stranger_may_deliver()
+    public void A_payload_from_a_non_neighbor_is_delivered()
     {
         Neighbors("B");
         Receive('X', Payload(2));
@@ -235,7 +235,7 @@ public sealed class PlumTreeTraceTests
     }
 
     [Fact]
-    public void A_lost_neighbor_takes_its_announcements_along()
+    public void Announcements_of_a_lost_neighbor_are_discarded()
     {
         Neighbors("BC");
         MakeLazy('B');
@@ -254,7 +254,7 @@ public sealed class PlumTreeTraceTests
     }
 
     [Fact]
-    public void Announcements_of_what_does_not_exist_stay_bounded()
+    public void Announcements_of_nonexistent_payloads_stay_bounded()
     {
         Neighbors("BCDEFGHIJKL");
         for (var i = 0; i < 6000; i++)
@@ -279,7 +279,7 @@ public sealed class PlumTreeTraceTests
     }
 
     [Fact]
-    public void What_is_remembered_stays_bounded()
+    public void Cached_ids_and_payloads_stay_bounded()
     {
         Neighbors("B");
         var content = new byte[4000];

@@ -19,7 +19,7 @@ internal sealed class RawGossipPeer(GossipWorld world, SecretKey key, ITransport
     public List<ITransportConnection> Connections { get; } = [];
 
     /// <summary>Messages in the order of arrival, with the connection they came over.</summary>
-    public List<(ITransportConnection Connection, TopicId Topic, GossipMessage Message)> Heard { get; } = [];
+    public List<(ITransportConnection Connection, TopicId Topic, GossipMessage Message)> Received { get; } = [];
 
     /// <summary>The number of streams that the node has finished.</summary>
     public int Finished { get; private set; }
@@ -67,7 +67,7 @@ internal sealed class RawGossipPeer(GossipWorld world, SecretKey key, ITransport
     }
 
     public int Count<T>()
-        where T : GossipMessage => Heard.Count(static h => h.Message is T);
+        where T : GossipMessage => Received.Count(static h => h.Message is T);
 
     private async Task AcceptAsync()
     {
@@ -123,7 +123,7 @@ internal sealed class RawGossipPeer(GossipWorld world, SecretKey key, ITransport
                     }
 
                     Assert.True(GossipCodec.TryDecode(payload.Span, out var message));
-                    Heard.Add((connection, topic.Value, message));
+                    Received.Add((connection, topic.Value, message));
                 }
 
                 var read = await stream.ReadAsync(buffer.GetMemory());

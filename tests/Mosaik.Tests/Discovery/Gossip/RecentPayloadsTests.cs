@@ -9,7 +9,7 @@ public sealed class RecentPayloadsTests
     private static readonly TimeSpan IdAge = TimeSpan.FromSeconds(90);
 
     [Fact]
-    public void It_holds_what_a_list_in_order_of_age_holds()
+    public void Random_operations_match_the_list_model()
     {
         var random = new SeededRandom(7);
         var recent = new RecentPayloads();
@@ -67,7 +67,7 @@ public sealed class RecentPayloadsTests
     }
 
     [Fact]
-    public void What_is_put_in_again_and_again_takes_no_more_room()
+    public void Reinserting_does_not_grow_the_capacity()
     {
         var recent = new RecentPayloads();
         recent.Put(IdOf(0), ContentOf(0), 0, default);

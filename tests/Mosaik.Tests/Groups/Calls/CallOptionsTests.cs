@@ -7,17 +7,17 @@ namespace Mosaik.Tests.Groups.Calls;
 /// <summary>Calls with <see cref="CallOptions"/> wait for a leader, and are retried as their policy allows.</summary>
 public sealed class CallOptionsTests
 {
-    private static readonly CallOptions Patient = new() { Timeout = Timeout.InfiniteTimeSpan };
+    private static readonly CallOptions NoTimeout = new() { Timeout = Timeout.InfiniteTimeSpan };
 
     [Fact]
     public void Calls_that_are_made_before_there_is_a_leader_are_executed_in_order() => Run(1, async world =>
     {
         var node = await world.StartAsync();
         var group = Join(node, GroupOptions.Replicas(3));
-        var one = group.ExecuteAsync(1, Patient).AsTask();
-        var many = group.ExecuteManyAsync([2, 3], Patient).AsTask();
-        var strong = group.QueryAsync(default, Consistency.Strong, Patient).AsTask();
-        var weak = group.QueryAsync(default, Consistency.Weak, Patient).AsTask();
+        var one = group.ExecuteAsync(1, NoTimeout).AsTask();
+        var many = group.ExecuteManyAsync([2, 3], NoTimeout).AsTask();
+        var strong = group.QueryAsync(default, Consistency.Strong, NoTimeout).AsTask();
+        var weak = group.QueryAsync(default, Consistency.Weak, NoTimeout).AsTask();
         await world.DelayAsync(100);
         Assert.DoesNotContain((Task[])[one, many, strong, weak], static call => call.IsCompleted);
 
@@ -64,7 +64,7 @@ public sealed class CallOptionsTests
     {
         var node = await world.StartAsync();
         var group = Join(node, GroupOptions.Replicas(3) with { CommandQueueCapacity = 2 });
-        var waiting = Enumerable.Range(1, 7).Select(number => group.ExecuteAsync(number, Patient).AsTask()).ToArray();
+        var waiting = Enumerable.Range(1, 7).Select(number => group.ExecuteAsync(number, NoTimeout).AsTask()).ToArray();
         await Assert.ThrowsAsync<GroupOfflineException<int>>(() => world.WithinAsync(group.ExecuteAsync(8), 2));
         await Assert.ThrowsAsync<GroupOfflineException<int>>(() => world.WithinAsync(group.ExecuteAsync(9, new CallOptions()), 16));
 
@@ -94,12 +94,12 @@ public sealed class CallOptionsTests
                 var clients = groups.Select((group, i) => RunClientAsync(group, first: 1000 * i)).ToArray();
                 await world.DelayAsync(0.05 + (0.003 * seed));
                 var leader = nodes[Array.FindIndex(groups, static g => g.IsLeader)];
-                world.Cut([leader], nodes.Where(node => node != leader));
+                world.Partition([leader], nodes.Where(node => node != leader));
                 await world.DelayAsync(15);
                 world.Transports.Links.Heal();
                 await Task.WhenAll(clients).WaitAsync(TimeSpan.FromSeconds(90), world.Time);
 
-                var log = (await groups[0].QueryAsync(default, Consistency.Strong, Patient)).Result;
+                var log = (await groups[0].QueryAsync(default, Consistency.Strong, NoTimeout)).Result;
                 Assert.Empty(acknowledged.Except(log));
                 Assert.All(log.Distinct().GroupBy(static n => n / 1000), static client => Assert.Equal(client.Order(), client));
                 duplicates += log.Length - log.Distinct().Count();
@@ -111,7 +111,7 @@ public sealed class CallOptionsTests
                         var term = group.LogPosition.Term;
                         try
                         {
-                            await group.ExecuteManyAsync([next, next + 1], Patient with { Retry = policy });
+                            await group.ExecuteManyAsync([next, next + 1], NoTimeout with { Retry = policy });
                             retried += group.LogPosition.Term > term ? 1 : 0;
                         }
                         catch (GroupOfflineException error)
@@ -122,7 +122,7 @@ public sealed class CallOptionsTests
 
                         acknowledged.AddRange([next, next + 1]);
                         if (next % 8 == 0)
-                            Assert.Contains(next + 1, (await group.QueryAsync(default, Consistency.Strong, Patient)).Result);
+                            Assert.Contains(next + 1, (await group.QueryAsync(default, Consistency.Strong, NoTimeout)).Result);
                     }
                 }
             });

@@ -34,8 +34,8 @@ public sealed class FailoverTimeTests
             var groups = nodes.ConvertAll(static node => GroupWorld.Join(node));
             foreach (var group in groups)
             {
-                await group.Bonds.WhenAny(bonds => bonds.Count == count - 1).WaitAsync().AsTask().WaitAsync(BusyMachine.Patience, TimeProvider.System);
-                await group.When.Online().WaitAsync().AsTask().WaitAsync(BusyMachine.Patience, TimeProvider.System);
+                await group.Bonds.WhenAny(bonds => bonds.Count == count - 1).WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout, TimeProvider.System);
+                await group.When.Online().WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout, TimeProvider.System);
                 await group.ExecuteAsync(GroupWorld.Increment(1));
             }
 
@@ -70,7 +70,7 @@ public sealed class FailoverTimeTests
             await maps[0].SetAsync(1, 1);
             var leader = Array.FindIndex(nodes, node => node.Local.Id == maps[0].Shared.Group.Leader);
             var start = world.Now;
-            world.Cut([nodes[leader]], nodes.Where(node => node != nodes[leader]));
+            world.Partition([nodes[leader]], nodes.Where(node => node != nodes[leader]));
             await maps[(leader + 1) % 3].SetAsync(2, 2);
             Assert.InRange((world.Now - start).TotalSeconds, expected - 0.1, expected + 0.8);
         });

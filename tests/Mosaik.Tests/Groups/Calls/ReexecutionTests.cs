@@ -14,9 +14,9 @@ public sealed class ReexecutionTests
 
     [Theory]
     [InlineData(1UL, 5), InlineData(2UL, 5), InlineData(3UL, 12_000)]
-    public void Each_is_executed_once_though_several_members_had_it(ulong seed, int count) => Run(seed, () => new Notes(), async (world, nodes, groups) =>
+    public void A_lost_command_is_reexecuted_once_although_several_members_had_it(ulong seed, int count) => Run(seed, () => new Notes(), async (world, nodes, groups) =>
     {
-        await DivideAsync(world, groups, nodes[..2], nodes[2..]);
+        await PartitionAsync(world, groups, nodes[..2], nodes[2..]);
         await groups[0].ExecuteManyAsync(Enumerable.Range(1, count));
         await groups[1].ExecuteOnceAsync(-2, UniqueId.From("in both parts"));
         await groups[2].ExecuteAsync(-1);
@@ -26,9 +26,9 @@ public sealed class ReexecutionTests
     });
 
     [Fact]
-    public void The_machine_changes_or_leaves_out_each_by_the_state_that_has_those_before_it() => Run(1, () => new Budget(), async (world, nodes, groups) =>
+    public void The_state_machine_reconsiders_each_command_after_applying_the_previous_ones() => Run(1, () => new Budget(), async (world, nodes, groups) =>
     {
-        await DivideAsync(world, groups, nodes[..2], nodes[2..]);
+        await PartitionAsync(world, groups, nodes[..2], nodes[2..]);
         await groups[0].ExecuteManyAsync([30, 40, 20]);
         await groups[2].ExecuteAsync(50);
         await HealAsync(world);
@@ -36,23 +36,23 @@ public sealed class ReexecutionTests
     });
 
     [Fact]
-    public void It_is_not_executed_a_third_time_where_its_first_history_goes_on_after_all() => Run(1, () => new Notes(), async (world, nodes, groups) =>
+    public void A_command_is_not_reexecuted_if_its_original_log_wins_after_all() => Run(1, () => new Notes(), async (world, nodes, groups) =>
     {
-        await DivideAsync(world, groups, nodes[..3], nodes[3..]);
+        await PartitionAsync(world, groups, nodes[..3], nodes[3..]);
         await groups[0].ExecuteAsync(1);
         await groups[3].ExecuteAsync(2);
 
         // Node 2 is isolated, then joins nodes 3 and 4, which re-execute its command. These three then rejoin nodes 0 and 1 separately.
-        await DivideAsync(world, groups, nodes[..2], nodes[2..3], nodes[3..]);
-        await DivideAsync(world, groups, nodes[..2], nodes[2..]);
+        await PartitionAsync(world, groups, nodes[..2], nodes[2..3], nodes[3..]);
+        await PartitionAsync(world, groups, nodes[..2], nodes[2..]);
         await AllHaveAsync(groups[2..], [2, 1]);
-        await DivideAsync(world, groups, nodes[..2], nodes[2..3], nodes[3..4], nodes[4..]);
+        await PartitionAsync(world, groups, nodes[..2], nodes[2..3], nodes[3..4], nodes[4..]);
         await HealAsync(world);
         await AllHaveAsync(groups, [1, 2]);
     });
 
     [Fact]
-    public void It_needs_calls_that_can_be_repeated() => Assert.Equal(
+    public void Reexecution_requires_RepeatableCalls() => Assert.Equal(
         nameof(GroupOptions.ReexecuteLostCommands),
         Assert.Throws<MosaikConfigurationException>(new GroupOptions { ReexecuteLostCommands = true }.Validate).Property);
 
@@ -69,12 +69,12 @@ public sealed class ReexecutionTests
         });
     }
 
-    private static async Task DivideAsync(GroupWorld world, Group<int, Unit, int[]>[] groups, params Network[][] parts)
+    private static async Task PartitionAsync(GroupWorld world, Group<int, Unit, int[]>[] groups, params Network[][] sides)
     {
         await world.DelayAsync(1);
         world.Transports.Links.Heal();
-        foreach (var part in parts)
-            world.Cut(part, parts.Where(p => p != part).SelectMany(p => p));
+        foreach (var side in sides)
+            world.Partition(side, sides.Where(p => p != side).SelectMany(p => p));
         await world.DelayAsync(40);
         Assert.All(groups, group => Assert.True(group.IsOnline));
     }

@@ -15,7 +15,7 @@ public sealed class RepeatedCallTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void What_is_committed_while_its_caller_hears_nothing_is_not_executed_again() => _world.Run(async () =>
+    public void A_call_that_commits_without_a_response_is_not_executed_again() => _world.Run(async () =>
     {
         var (nodes, groups) = await ClusterAsync(GroupOptions.Replicas(3));
         var leader = Array.FindIndex(groups, static g => g.IsLeader);
@@ -41,7 +41,7 @@ public sealed class RepeatedCallTests : IDisposable
 
     [Theory]
     [InlineData(false, true), InlineData(true, true), InlineData(true, false)]
-    public void What_the_group_has_forgotten_meanwhile_is_not_executed_again(bool hasSnapshots, bool bondsEnd) => _world.Run(async () =>
+    public void A_call_whose_id_was_evicted_is_not_executed_again(bool hasSnapshots, bool bondsEnd) => _world.Run(async () =>
     {
         var (nodes, groups) = await ClusterAsync(GroupOptions.Replicas(3) with { RememberedCalls = 10 }, hasSnapshots);
         var leader = Array.FindIndex(groups, static g => g.IsLeader);
@@ -73,7 +73,7 @@ public sealed class RepeatedCallTests : IDisposable
     });
 
     [Fact]
-    public void A_snapshot_that_has_forgotten_calls_ends_none_that_was_not_submitted() => _world.Run(async () =>
+    public void A_snapshot_with_evicted_ids_does_not_fail_unsubmitted_calls() => _world.Run(async () =>
     {
         var (nodes, groups) = await ClusterAsync(GroupOptions.Replicas(3) with { RememberedCalls = 10 }, hasSnapshots: true);
         for (var i = 0; i < 30; i++)
@@ -89,7 +89,7 @@ public sealed class RepeatedCallTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void The_same_call_from_several_members_is_one(bool isMajority) => _world.Run(async () =>
+    public void The_same_call_from_several_members_is_executed_once(bool isMajority) => _world.Run(async () =>
     {
         var (_, groups) = await ClusterAsync(isMajority ? GroupOptions.Replicas(3) : new GroupOptions());
         var id = UniqueId.From("order 4711");
@@ -106,7 +106,7 @@ public sealed class RepeatedCallTests : IDisposable
     });
 
     [Fact]
-    public void After_a_cancellation_the_same_call_goes_on() => _world.Run(async () =>
+    public void A_canceled_call_can_be_retried_with_the_same_id() => _world.Run(async () =>
     {
         var node = await _world.StartAsync();
         await using var group = node.Groups.Join<string, Unit, string>(Key, new Ledger(), new GroupOptions { RepeatableCalls = true });
@@ -122,13 +122,13 @@ public sealed class RepeatedCallTests : IDisposable
     });
 
     [Fact]
-    public void What_was_taken_back_is_executed_again() => _world.Run(async () =>
+    public void A_rolled_back_call_can_be_executed_again() => _world.Run(async () =>
     {
         // Two nodes bootstrap the group separately. The longer log wins.
         var nodes = await _world.StartManyAsync(2);
         var groups = nodes.Select(n => n.Groups.Join(Key, () => new Ledger(), new GroupOptions { RepeatableCalls = true })).ToArray();
         foreach (var group in groups)
-            await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+            await _world.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         await groups[0].ExecuteManyAsync(["a", "b"]);
         var id = UniqueId.From("order 4711");
         await groups[1].ExecuteOnceAsync("order", id);
@@ -139,12 +139,12 @@ public sealed class RepeatedCallTests : IDisposable
     });
 
     [Fact]
-    public void A_member_that_gets_the_state_knows_the_calls_in_it() => _world.Run(async () =>
+    public void A_snapshot_includes_the_applied_call_ids() => _world.Run(async () =>
     {
         var options = new GroupOptions { RepeatableCalls = true };
         var nodes = await _world.StartManyAsync(2);
         var first = nodes[0].Groups.Join(Key, new Ledger { HasSnapshots = true }, options);
-        await _world.WithinAsync(first.When.IsLeader().WaitAsync(), GroupWorld.T);
+        await _world.WithinAsync(first.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         var id = UniqueId.From("order 4711");
         await first.ExecuteOnceAsync("order", id);
         await first.ExecuteManyAsync(Enumerable.Range(0, 50).Select(static i => $"{i}"));
@@ -169,7 +169,7 @@ public sealed class RepeatedCallTests : IDisposable
     });
 
     [Fact]
-    public void The_oldest_call_is_forgotten_first()
+    public void The_oldest_call_id_is_evicted_first()
     {
         var calls = new AppliedCalls();
         for (uint i = 0; i < AppliedCalls.Capacity; i++)
@@ -192,7 +192,7 @@ public sealed class RepeatedCallTests : IDisposable
     }
 
     [Fact]
-    public void A_list_that_was_not_saved_is_refused()
+    public void A_malformed_call_table_is_rejected()
     {
         var calls = new AppliedCalls();
         Assert.Throws<MosaikDecodeException>(() => calls.Load(new byte[33]));
@@ -201,7 +201,7 @@ public sealed class RepeatedCallTests : IDisposable
     }
 
     [Fact]
-    public void An_envelope_is_read_as_it_was_written()
+    public void An_envelope_round_trips()
     {
         foreach (var id in (UniqueId?[])[null, UniqueId.From("id")])
         {

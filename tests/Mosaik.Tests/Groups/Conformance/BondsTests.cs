@@ -6,20 +6,20 @@ namespace Mosaik.Tests.Groups.Conformance;
 public abstract class BondsTests : GroupConformanceTests
 {
     [Fact]
-    public Task Members_can_see_each_other() => PlayAsync(async stage =>
+    public Task Members_can_see_each_other() => RunAsync(async env =>
     {
-        var nodes = await stage.StartManyAsync(4);
+        var nodes = await env.StartManyAsync(4);
         int[][] members = [[0, 1, 2], [1, 2, 3], [0, 3]];
         var groups = members
-            .Select((m, g) => m.ToDictionary(i => i, i => stage.Elect(nodes[i], GroupKey.FromSecret($"group {g}"))))
+            .Select((m, g) => m.ToDictionary(i => i, i => env.JoinElection(nodes[i], GroupKey.FromSecret($"group {g}"))))
             .ToArray();
-        await stage.DiscoverAsync(nodes);
+        await env.DiscoverAsync(nodes);
         foreach (var (group, expected) in groups.Zip(members))
         {
             foreach (var (index, handle) in group)
             {
                 var peers = expected.Where(i => i != index).Select(i => nodes[i].Local.Id).Order().ToArray();
-                await stage.WithinAsync(handle.Bonds.WhenAny(b => b.Select(x => x.PeerId).SequenceEqual(peers)).WaitAsync(), 5);
+                await env.WithinAsync(handle.Bonds.WhenAny(b => b.Select(x => x.PeerId).SequenceEqual(peers)).WaitAsync(), 5);
                 Assert.Equal(peers, handle.Bonds.Select(b => b.PeerId));
                 Assert.All(handle.Bonds, b => Assert.True(b.IsExtended));
             }
@@ -35,11 +35,11 @@ public abstract class BondsTests : GroupConformanceTests
 /// <inheritdoc cref="BondsTests"/>
 public sealed class BondsVirtualTests : BondsTests
 {
-    internal override Task PlayAsync(Func<GroupStage, Task> test) => PlayVirtuallyAsync(test);
+    internal override Task RunAsync(Func<GroupTestEnvironment, Task> test) => RunVirtuallyAsync(test);
 }
 
 /// <inheritdoc cref="BondsTests"/>
 public sealed class BondsUdpTests : BondsTests
 {
-    internal override Task PlayAsync(Func<GroupStage, Task> test) => PlayOnUdpAsync(test);
+    internal override Task RunAsync(Func<GroupTestEnvironment, Task> test) => RunOnUdpAsync(test);
 }

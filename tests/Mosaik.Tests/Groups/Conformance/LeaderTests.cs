@@ -7,51 +7,51 @@ namespace Mosaik.Tests.Groups.Conformance;
 public abstract class LeaderTests : GroupConformanceTests
 {
     [Fact]
-    public Task Is_elected() => PlayAsync(async stage =>
+    public Task Is_elected() => RunAsync(async env =>
     {
-        var nodes = await stage.StartManyAsync(4);
-        var g0 = stage.Elect(nodes[0]);
+        var nodes = await env.StartManyAsync(4);
+        var g0 = env.JoinElection(nodes[0]);
         Assert.Null(g0.Leader);
         Assert.False(g0.IsLeader);
-        await stage.WithinAsync(g0.When.LeaderElected().WaitAsync(), GroupWorld.T);
+        await env.WithinAsync(g0.When.LeaderElected().WaitAsync(), GroupWorld.ElectionWait);
         Assert.True(g0.IsLeader);
         var token = g0.LeadershipToken;
         Assert.False(token.IsCancellationRequested);
 
-        var g1 = stage.Elect(nodes[1]);
-        await stage.DiscoverAsync(nodes[..2]);
-        Assert.Equal(nodes[0].Local.Id, await stage.WithinAsync(g1.When.LeaderElected().WaitAsync(), GroupWorld.T));
-        var g2 = stage.Elect(nodes[2]);
-        await stage.DiscoverAsync(nodes[..3]);
-        Assert.Equal(nodes[0].Local.Id, await stage.WithinAsync(g2.When.LeaderElected().WaitAsync(), GroupWorld.T));
+        var g1 = env.JoinElection(nodes[1]);
+        await env.DiscoverAsync(nodes[..2]);
+        Assert.Equal(nodes[0].Local.Id, await env.WithinAsync(g1.When.LeaderElected().WaitAsync(), GroupWorld.ElectionWait));
+        var g2 = env.JoinElection(nodes[2]);
+        await env.DiscoverAsync(nodes[..3]);
+        Assert.Equal(nodes[0].Local.Id, await env.WithinAsync(g2.When.LeaderElected().WaitAsync(), GroupWorld.ElectionWait));
         Assert.True(g0.IsLeader);
 
-        await stage.WithinAsync(g1.Bonds.WhenAny(b => b.Count == 2).WaitAsync(), 5);
+        await env.WithinAsync(g1.Bonds.WhenAny(b => b.Count == 2).WaitAsync(), 5);
         var changes = new[] { g1.When.LeaderChanged(), g2.When.LeaderChanged() };
         await nodes[0].DisposeAsync();
-        var first = await stage.WithinAsync(changes[0].WaitAsync(), GroupWorld.T);
-        var second = await stage.WithinAsync(changes[1].WaitAsync(), GroupWorld.T);
+        var first = await env.WithinAsync(changes[0].WaitAsync(), GroupWorld.ElectionWait);
+        var second = await env.WithinAsync(changes[1].WaitAsync(), GroupWorld.ElectionWait);
         Assert.Equal(first, second);
         Assert.True(g1.IsLeader ^ g2.IsLeader);
         Assert.True(token.IsCancellationRequested);
 
-        var g3 = stage.Elect(nodes[3]);
-        await stage.DiscoverAsync(nodes[1..]);
-        Assert.Equal(first, await stage.WithinAsync(g3.When.LeaderElected().WaitAsync(), GroupWorld.T));
+        var g3 = env.JoinElection(nodes[3]);
+        await env.DiscoverAsync(nodes[1..]);
+        Assert.Equal(first, await env.WithinAsync(g3.When.LeaderElected().WaitAsync(), GroupWorld.ElectionWait));
     });
 
     [Fact]
-    public Task Rivals_with_same_log_pos() => PlayAsync(async stage =>
+    public Task Rivals_with_same_log_pos() => RunAsync(async env =>
     {
-        var nodes = await stage.StartManyAsync(3);
-        var groups = nodes.Select(n => stage.Elect(n)).ToArray();
+        var nodes = await env.StartManyAsync(3);
+        var groups = nodes.Select(n => env.JoinElection(n)).ToArray();
         foreach (var group in groups)
-            await stage.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
-        await stage.DiscoverAsync(nodes);
+            await env.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
+        await env.DiscoverAsync(nodes);
 
         // Until all members are bonded, even a leader that all follow may step down.
         PeerId? leader = null;
-        await stage.UntilAsync(
+        await env.UntilAsync(
             () =>
             {
                 leader = groups.FirstOrDefault(g => g.IsLeader)?.Leader;
@@ -60,16 +60,16 @@ public abstract class LeaderTests : GroupConformanceTests
             10,
             "one leader");
         foreach (var group in groups)
-            await stage.WithinAsync(group.When.LeaderIs(leader!.Value).WaitAsync(), 2); // set by the wait above
+            await env.WithinAsync(group.When.LeaderIs(leader!.Value).WaitAsync(), 2); // set by the wait above
     });
 
     [Fact]
-    public Task Rivals_with_different_log_pos() => PlayAsync(async stage =>
+    public Task Rivals_with_different_log_pos() => RunAsync(async env =>
     {
-        var nodes = await stage.StartManyAsync(3);
-        var groups = nodes.Select(n => stage.Join(n)).ToArray();
+        var nodes = await env.StartManyAsync(3);
+        var groups = nodes.Select(n => env.Join(n)).ToArray();
         foreach (var group in groups)
-            await stage.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.T);
+            await env.WithinAsync(group.When.IsLeader().WaitAsync(), GroupWorld.ElectionWait);
         await groups[0].ExecuteManyAsync([GroupWorld.Increment(1), GroupWorld.Increment(2), GroupWorld.Increment(3)]);
         await groups[1].ExecuteAsync(GroupWorld.Increment(10));
 
@@ -77,21 +77,21 @@ public abstract class LeaderTests : GroupConformanceTests
         await using var divergences = groups[1].DivergencesAsync().GetAsyncEnumerator(TestContext.Current.CancellationToken);
 
         // In real time, any two nodes may connect first. Their newly elected leader would then beat the node that is still alone.
-        if (!stage.IsTimeExact)
+        if (!env.IsTimeExact)
         {
-            await stage.DiscoverAsync(nodes[..2]);
-            await stage.WithinAsync(groups[1].When.LeaderIs(nodes[0].Local.Id).WaitAsync(), 10);
+            await env.DiscoverAsync(nodes[..2]);
+            await env.WithinAsync(groups[1].When.LeaderIs(nodes[0].Local.Id).WaitAsync(), 10);
         }
 
-        await stage.DiscoverAsync(nodes);
+        await env.DiscoverAsync(nodes);
         foreach (var group in groups)
         {
-            await stage.WithinAsync(group.When.LeaderIs(nodes[0].Local.Id).WaitAsync(), 10);
-            await stage.WithinAsync(group.When.Committed().Reaches(new LogIndex(3)).WaitAsync(), 10);
+            await env.WithinAsync(group.When.LeaderIs(nodes[0].Local.Id).WaitAsync(), 10);
+            await env.WithinAsync(group.When.Committed().Reaches(new LogIndex(3)).WaitAsync(), 10);
             Assert.Equal(6L, (await group.QueryAsync(default)).Result);
         }
 
-        Assert.True(await stage.WithinAsync(divergences.MoveNextAsync(), 1));
+        Assert.True(await env.WithinAsync(divergences.MoveNextAsync(), 1));
         var divergence = divergences.Current;
         Assert.Equal((1UL, 0UL), (divergence.From.Index.Value, divergence.To.Index.Value));
         Assert.Equal([GroupWorld.Increment(10)], divergence.Lost);
@@ -103,11 +103,11 @@ public abstract class LeaderTests : GroupConformanceTests
 /// <inheritdoc cref="LeaderTests"/>
 public sealed class LeaderVirtualTests : LeaderTests
 {
-    internal override Task PlayAsync(Func<GroupStage, Task> test) => PlayVirtuallyAsync(test);
+    internal override Task RunAsync(Func<GroupTestEnvironment, Task> test) => RunVirtuallyAsync(test);
 }
 
 /// <inheritdoc cref="LeaderTests"/>
 public sealed class LeaderUdpTests : LeaderTests
 {
-    internal override Task PlayAsync(Func<GroupStage, Task> test) => PlayOnUdpAsync(test);
+    internal override Task RunAsync(Func<GroupTestEnvironment, Task> test) => RunOnUdpAsync(test);
 }

@@ -12,22 +12,22 @@ namespace Mosaik.Tests.Groups.Histories;
 /// <summary>Tests one <see cref="HistoryGate"/> with its Raft core. The member X has never been connected to the voters A, B and C.</summary>
 public sealed class HistoryGateTests
 {
-    private readonly RosterStage _stage = new("ABC");
+    private readonly VoterCluster _group = new("ABC");
 
-    public HistoryGateTests() => _stage.Cluster.Start("X", static settings => settings with { Voters = 3 });
+    public HistoryGateTests() => _group.Cluster.Start("X", static settings => settings with { Voters = 3 });
 
     [Theory]
     [InlineData("A")]
     [InlineData("B")]
     public void A_second_leader_in_one_term_fences_a_voter_until_an_operator_keeps_its_history(string name)
     {
-        var (voter, rival) = (_stage[name], _stage["X"]);
+        var (voter, rival) = (_group[name], _group["X"]);
         var gate = ReceiveWithoutClaim(voter, rival, voter.Core.Term, []);
-        Assert.Equal(new HistoryConflict(GroupHistory.Unnamed, rival.Peer, IsFenced: true), gate.Conflict);
+        Assert.Equal(new HistoryConflict(GroupHistory.NoId, rival.Peer, IsFenced: true), gate.Conflict);
         Assert.Null(voter.Core.Leader);
         Assert.Null(gate.Yield);
 
-        Assert.Null(gate.Keep([GroupHistory.Unnamed], new SimulationRandom(1), DateTimeOffset.UnixEpoch, voter.Now, voter.Effects));
+        Assert.Null(gate.KeepLocalHistory([GroupHistory.NoId], new SimulationRandom(1), DateTimeOffset.UnixEpoch, voter.Now, voter.Effects));
         Assert.Null(gate.Conflict);
         Assert.False(gate.Admit(101, rival.Member, isVoter: true, claim: null, voter.Now, voter.Effects));
     }
@@ -38,21 +38,21 @@ public sealed class HistoryGateTests
     [InlineData("other", false)]
     public void A_write_after_an_uncommitted_bootstrap_entry_is_not_spliced_into_another_bootstrap(string origin, bool connects)
     {
-        var member = _stage["X"];
-        Assert.True(_stage.Leader.Log.TryGet(LogIndex.One, out var first));
-        var gate = ReceiveWithoutClaim(member, _stage.Leader, first.Term, [first, new(first.Term, new byte[] { (byte)EntryKind.Command, 1 })]);
+        var member = _group["X"];
+        Assert.True(_group.Leader.Log.TryGet(LogIndex.One, out var first));
+        var gate = ReceiveWithoutClaim(member, _group.Leader, first.Term, [first, new(first.Term, new byte[] { (byte)EntryKind.Command, 1 })]);
         Assert.True(gate.Claim is { HasWrites: true, IsEstablished: false });
 
         var id = origin == "same" ? UniqueId.Hash(first.Bytes.Span) : UniqueId.From(origin);
-        var history = origin == "assigned" ? GroupHistory.Assigned(id, DateTimeOffset.UnixEpoch) : GroupHistory.Bootstrapped(id, DateTimeOffset.UnixEpoch);
-        var claim = new HistoryClaim(history, null, HasWrites: true, HasQuorum: false, first.Term, [_stage["B"].Member]);
-        Assert.Equal(connects, gate.Admit(101, _stage["B"].Member, isVoter: true, claim, member.Now, member.Effects));
+        var history = origin == "assigned" ? GroupHistory.WithRetroactiveId(id, DateTimeOffset.UnixEpoch) : GroupHistory.Bootstrapped(id, DateTimeOffset.UnixEpoch);
+        var claim = new HistoryClaim(history, null, HasWrites: true, HasQuorum: false, first.Term, [_group["B"].Member]);
+        Assert.Equal(connects, gate.Admit(101, _group["B"].Member, isVoter: true, claim, member.Now, member.Effects));
     }
 
     [Fact]
     public void Only_a_new_quorum_and_the_first_write_need_the_wall_clock()
     {
-        var (leader, time) = (_stage.Leader, DateTimeOffset.UnixEpoch.AddDays(1));
+        var (leader, time) = (_group.Leader, DateTimeOffset.UnixEpoch.AddDays(1));
         var gate = new HistoryGate(leader.Core, leader.Member, leader.Log, leader.Machine, GroupHistory.Bootstrapped(UniqueId.From("id"), time));
         foreach (var expected in (bool[])[true, true, false])
         {
@@ -60,7 +60,7 @@ public sealed class HistoryGateTests
             Assert.Equal(expected, gate.NeedsTime);
             gate.RecordTime(time, leader.Now, leader.Effects);
             Assert.False(gate.NeedsTime);
-            _stage.AssertWritable();
+            _group.AssertWritable();
         }
     }
 

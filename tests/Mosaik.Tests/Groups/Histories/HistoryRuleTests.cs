@@ -13,10 +13,10 @@ public sealed class HistoryRuleTests
     private static readonly Term Recovery = new(1 << 20);
     private static readonly GroupHistory Blue = GroupHistory.Bootstrapped(UniqueId.From("blue"), At(1));
     private static readonly GroupHistory Green = GroupHistory.Bootstrapped(UniqueId.From("green"), At(2));
-    private static readonly GroupHistory Upgraded = GroupHistory.Assigned(UniqueId.From("upgraded"), At(3));
-    private static readonly GroupHistory UpgradedAgain = GroupHistory.Assigned(UniqueId.From("again"), At(4));
-    private static readonly GroupHistory Restored = GroupHistory.Succeeding(Blue, UniqueId.From("restored"), Recovery, At(5));
-    private static readonly GroupHistory RestoredUnnamed = GroupHistory.Succeeding(null, UniqueId.From("unnamed"), Recovery, At(6));
+    private static readonly GroupHistory Upgraded = GroupHistory.WithRetroactiveId(UniqueId.From("upgraded"), At(3));
+    private static readonly GroupHistory UpgradedAgain = GroupHistory.WithRetroactiveId(UniqueId.From("again"), At(4));
+    private static readonly GroupHistory Restored = GroupHistory.SuccessorOf(Blue, UniqueId.From("restored"), Recovery, At(5));
+    private static readonly GroupHistory RestoredUnnamed = GroupHistory.SuccessorOf(null, UniqueId.From("unnamed"), Recovery, At(6));
 
     private static IEnumerable<HistoryClaim> All =>
         from history in (GroupHistory?[])

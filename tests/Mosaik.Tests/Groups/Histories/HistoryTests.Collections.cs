@@ -13,7 +13,7 @@ public sealed partial class HistoryTests
     {
         var blue = await _stored.StartAsync(3);
         await (await OpenAsync(blue, TableOf)).SetAsync("a", 100);
-        await _stored.CutAsync(blue);
+        await _stored.CutPowerAsync(blue);
 
         // A transaction that starts before the first election waits for it with an empty write.
         var green = await _stored.StartAsync(3);
@@ -35,7 +35,7 @@ public sealed partial class HistoryTests
     {
         var blue = await _stored.StartAsync(3);
         await (await OpenAsync(blue, QueueOf)).EnqueueAsync("blue");
-        await _stored.CutAsync(blue);
+        await _stored.CutPowerAsync(blue);
         var queue = await OpenAsync(await _stored.StartAsync(3), QueueOf);
         List<string> seen = [];
         _ = queue.ProcessAsync((job, _) =>
@@ -61,13 +61,13 @@ public sealed partial class HistoryTests
     {
         var blue = await _stored.StartAsync(3);
         var revision = await (await OpenAsync(blue, TableOf)).SetAsync("a", 100);
-        await _stored.CutAsync(blue);
+        await _stored.CutPowerAsync(blue);
         var green = await _stored.StartAsync(3);
         var table = await OpenAsync(green, TableOf);
         Assert.Equal(revision, await table.SetAsync("a", 1));
 
         // The first call is in flight, and the second one waits behind it.
-        await _stored.CutAsync(green[1..]);
+        await _stored.CutPowerAsync(green[1..]);
         List<Task> calls = [];
         if (hasTransactions)
         {
@@ -98,7 +98,7 @@ public sealed partial class HistoryTests
         foreach (var host in hosts.Where(static host => host.Running is null))
             await _stored.StartAsync(host);
         T[] handles = [.. hosts.Select(open)];
-        await _stored.MeetAsync();
+        await _stored.DiscoverAllAsync();
         return handles[0];
     }
 }

@@ -33,24 +33,24 @@ public sealed partial class HistoryTests : IDisposable
     public void The_younger_history_is_fenced_until_an_operator_keeps_one(int voters, bool keepsBlue) => _stored.Run(async () =>
     {
         _options = GroupOptions.Replicas(voters);
-        var (blue, green) = await TwinsAsync(voters, ["blue"], ["green 1", "green 2"]);
-        await FencedAsync(green);
-        await HasAsync(["blue"], blue);
+        var (blue, green) = await StartTwoHistoriesAsync(voters, ["blue"], ["green 1", "green 2"]);
+        await AssertFencedAsync(green);
+        await AssertLinesAsync(["blue"], blue);
         Assert.All(blue, static host => Assert.True(host.Node.CheckReadiness().IsReady));
         Assert.All([.. blue, .. green], (Host host) => Assert.Contains(host.Log.Lines, static line => line.Id is 4300 or 4301));
 
         // The fence is on the disks, so it outlives both sides' processes.
         await World.DelayAsync(1);
-        await _stored.CutAsync([.. blue, .. green]);
+        await _stored.CutPowerAsync([.. blue, .. green]);
         await RestartAsync(green);
         await World.DelayAsync(10);
-        await FencedAsync(green);
+        await AssertFencedAsync(green);
         await RestartAsync(blue);
-        await HasAsync(["blue"], blue);
+        await AssertLinesAsync(["blue"], blue);
 
         var (kept, discarded) = keepsBlue ? (blue, green) : (green, blue);
         Assert.Null(await DriverOf(kept[0]).KeepHistoryAsync([HistoryOf(discarded[0]).Id]));
-        await UnitedAsync(keepsBlue ? ["blue"] : ["green 1", "green 2"], [.. blue, .. green]);
+        await AssertOneHistoryAsync(keepsBlue ? ["blue"] : ["green 1", "green 2"], [.. blue, .. green]);
         Assert.All(discarded, host => Assert.True(HasReplacedFiles(host)));
         Assert.All(kept, host => Assert.False(HasReplacedFiles(host)));
     });
@@ -61,8 +61,8 @@ public sealed partial class HistoryTests : IDisposable
     [InlineData(false, false)]
     public void A_history_without_writes_yields(bool blueWrites, bool greenWrites) => _stored.Run(async () =>
     {
-        var (blue, green) = await TwinsAsync(3, blueWrites ? ["line"] : [], greenWrites ? ["line"] : []);
-        await UnitedAsync(blueWrites || greenWrites ? ["line"] : [], [.. blue, .. green]);
+        var (blue, green) = await StartTwoHistoriesAsync(3, blueWrites ? ["line"] : [], greenWrites ? ["line"] : []);
+        await AssertOneHistoryAsync(blueWrites || greenWrites ? ["line"] : [], [.. blue, .. green]);
         Assert.DoesNotContain(blue.Concat(green).SelectMany(static host => host.Log.Lines), static line => line.Id is 4300 or 4301 or 4302);
     });
 
@@ -72,15 +72,15 @@ public sealed partial class HistoryTests : IDisposable
         var hosts = await ClusterAsync(3, ["before"]);
         Assert.Equal("a quorum of its voters is reachable", await DriverOf(hosts[0]).RecoverAsync());
         var before = HistoryOf(hosts[0]);
-        await _stored.CutAsync(hosts[1..]);
+        await _stored.CutPowerAsync(hosts[1..]);
         await World.UntilAsync(() => _groups[hosts[0]].MissingVoters is not null, 30, "the quorum is lost");
         Assert.Null(await DriverOf(hosts[0]).RecoverAsync());
         await _groups[hosts[0]].When.Online();
         await _groups[hosts[0]].ExecuteAsync("after");
 
-        await _stored.CutAsync(hosts[0]);
+        await _stored.CutPowerAsync(hosts[0]);
         await RestartAsync([hosts[1], hosts[2], hosts[0]]);
-        await UnitedAsync(["before", "after"], hosts);
+        await AssertOneHistoryAsync(["before", "after"], hosts);
         Assert.Equal(before.Origin, HistoryOf(hosts[1]).Origin);
         Assert.Equal(before.Id, Assert.Single(HistoryOf(hosts[1]).Superseded));
         Assert.Equal([false, true, true], hosts.Select(HasReplacedFiles));
@@ -95,12 +95,12 @@ public sealed partial class HistoryTests : IDisposable
         var restored = await RestoreAsync(hosts[0]);
         await _groups[hosts[0]].ExecuteAsync("later");
         await RestartAsync([restored]);
-        await FencedAsync([restored]);
-        await HasAsync(["backed up", "later"], hosts);
+        await AssertFencedAsync([restored]);
+        await AssertLinesAsync(["backed up", "later"], hosts);
 
         var (kept, discarded) = keepsRestore ? (restored, hosts[0]) : (hosts[0], restored);
         Assert.Null(await DriverOf(kept).KeepHistoryAsync([HistoryOf(discarded).Id]));
-        await UnitedAsync(keepsRestore ? ["backed up"] : ["backed up", "later"], [.. hosts, restored]);
+        await AssertOneHistoryAsync(keepsRestore ? ["backed up"] : ["backed up", "later"], [.. hosts, restored]);
     });
 
     [Fact]
@@ -109,11 +109,11 @@ public sealed partial class HistoryTests : IDisposable
         var hosts = await ClusterAsync(3, ["backed up"]);
         var restored = await RestoreAsync(hosts[0]);
         await _groups[hosts[0]].ExecuteAsync("later");
-        await _stored.CutAsync(hosts);
+        await _stored.CutPowerAsync(hosts);
         await RestartAsync(hosts);
-        await HasAsync(["backed up", "later"], hosts);
+        await AssertLinesAsync(["backed up", "later"], hosts);
         await RestartAsync([restored]);
-        await UnitedAsync(["backed up"], [.. hosts, restored]);
+        await AssertOneHistoryAsync(["backed up"], [.. hosts, restored]);
     });
 
     [Theory]
@@ -123,11 +123,11 @@ public sealed partial class HistoryTests : IDisposable
     {
         var hosts = await ClusterAsync(3, ["line"]);
         var before = HistoryOf(hosts[0]).Id;
-        await _stored.CutAsync(hosts);
+        await _stored.CutPowerAsync(hosts);
         foreach (var folder in hosts[..unnamed].Select(host => host.FolderOf(_groups[host].Id)))
             (Assert.IsType<GroupFile>(GroupFile.Read(folder)) with { History = null }).Write(folder);
         await RestartAsync(hosts);
-        await UnitedAsync(["line"], hosts);
+        await AssertOneHistoryAsync(["line"], hosts);
         Assert.Equal(unnamed < 3, HistoryOf(hosts[0]).Id == before);
         await World.DelayAsync(1);
         Assert.All(hosts, host => Assert.Equal(HistoryOf(host).Id, GroupFile.Read(host.FolderOf(_groups[host].Id))?.History?.Id));
@@ -156,10 +156,10 @@ public sealed partial class HistoryTests : IDisposable
         return host;
     }
 
-    private async Task<(Host[] Blue, Host[] Green)> TwinsAsync(int count, string[] blueLines, string[] greenLines)
+    private async Task<(Host[] Blue, Host[] Green)> StartTwoHistoriesAsync(int count, string[] blueLines, string[] greenLines)
     {
         var blue = await ClusterAsync(count, blueLines);
-        await _stored.CutAsync(blue);
+        await _stored.CutPowerAsync(blue);
         var green = await ClusterAsync(count, greenLines);
         await RestartAsync(blue);
         return (blue, green);
@@ -169,7 +169,7 @@ public sealed partial class HistoryTests : IDisposable
     {
         var hosts = await _stored.StartAsync(count);
         await JoinAsync(hosts);
-        await HasAsync([], hosts);
+        await AssertLinesAsync([], hosts);
         foreach (var line in lines)
             await _groups[hosts[0]].ExecuteAsync(line);
         await World.DelayAsync(2);
@@ -185,13 +185,13 @@ public sealed partial class HistoryTests : IDisposable
 
     private async Task JoinAsync(Host[] hosts)
     {
-        foreach (var (host, group) in hosts.Zip(await _stored.JoinAsync(hosts, _options, saves: true)))
+        foreach (var (host, group) in hosts.Zip(await _stored.JoinAsync(hosts, _options, usesSnapshots: true)))
             _groups[host] = group;
     }
 
-    private Task HasAsync(string[] lines, Host[] hosts) => _stored.HasAsync(lines, [.. hosts.Select(host => _groups[host])]);
+    private Task AssertLinesAsync(string[] lines, Host[] hosts) => _stored.AssertLinesAsync(lines, [.. hosts.Select(host => _groups[host])]);
 
-    private async Task FencedAsync(Host[] hosts)
+    private async Task AssertFencedAsync(Host[] hosts)
     {
         await World.UntilAsync(() => hosts.All(static host => DriverOf(host).Status.Current.Core.Conflict is { IsFenced: true }), 30, "the history is fenced");
         Assert.All(hosts, static host => Assert.Contains("mosaik cluster resolve", host.Node.CheckReadiness().ToString(), StringComparison.Ordinal));
@@ -200,14 +200,14 @@ public sealed partial class HistoryTests : IDisposable
         await Assert.ThrowsAnyAsync<MosaikException>(async () => await _groups[hosts[0]].QueryAsync(default, Consistency.Weak));
     }
 
-    private async Task UnitedAsync(string[] lines, Host[] hosts)
+    private async Task AssertOneHistoryAsync(string[] lines, Host[] hosts)
     {
         await World.UntilAsync(
             () => hosts.All(static host => host.Node.CheckReadiness().IsReady && DriverOf(host).Status.Current.Core is { Conflict: null, History: not null })
                 && hosts.DistinctBy(static host => HistoryOf(host).Id).Count() == 1,
             60,
             "all nodes serve one history");
-        await HasAsync(lines, hosts);
+        await AssertLinesAsync(lines, hosts);
         foreach (var host in hosts)
             Assert.Equal(string.Join('\n', lines), (await _groups[host].QueryAsync(default, Consistency.Weak)).Result);
     }

@@ -12,16 +12,16 @@ namespace Mosaik.Tests.Groups.Journal;
 public sealed class JournalTests : IDisposable
 {
     private static readonly GroupId Group = GroupId.From("journal");
-    private static readonly Incarnation Memory = Incarnation.Random(new SimulationRandom(1));
+    private static readonly Incarnation LocalIncarnation = Incarnation.Random(new SimulationRandom(1));
 
     private readonly string _folder = Directory.CreateTempSubdirectory("mosaik-journal").FullName;
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    public void Term_vote_log_and_founding_come_back()
+    public void Term_vote_log_and_lineage_are_restored()
     {
-        var vote = new GroupMember(SecretKey.FromText("candidate").PeerId, Memory);
+        var vote = new GroupMember(SecretKey.FromText("candidate").PeerId, LocalIncarnation);
         var lineage = UniqueId.From("founder");
         using (var files = Open(new InMemoryLogStore(), out var fresh))
         {
@@ -45,7 +45,7 @@ public sealed class JournalTests : IDisposable
     }
 
     [Fact]
-    public void The_journal_goes_on_from_a_state_and_forgets_what_is_older_than_the_one_before()
+    public void The_journal_resumes_from_the_latest_snapshot_and_keeps_only_two()
     {
         using (var files = Open(new InMemoryLogStore(), out _))
         {
@@ -64,8 +64,8 @@ public sealed class JournalTests : IDisposable
 
         var log = new InMemoryLogStore();
         using var again = Open(log, out var restored);
-        Assert.Equal(new LogIndex(38), restored.State!.Header.Cursor.Index);
-        Assert.Equal("state 38"u8, restored.State.Pieces.First().Span);
+        Assert.Equal(new LogIndex(38), restored.Snapshot!.Header.Cursor.Index);
+        Assert.Equal("state 38"u8, restored.Snapshot.Pieces.First().Span);
         Assert.Equal([39, 40], log.GetRange(log.Available).Select(e => (int)e.Bytes.Span[0]));
     }
 
@@ -76,13 +76,13 @@ public sealed class JournalTests : IDisposable
             files.Write(new JournalBatch(), Term.One, null, LogIndex.Zero);
 
         var thrown = Assert.ThrowsAny<IOException>(() => JournalFiles.Open(
-            new SystemDisk(_folder), GroupId.From("another"), Memory, new SimulationRandom(2), new InMemoryLogStore(), out _));
+            new SystemDisk(_folder), GroupId.From("another"), LocalIncarnation, new SimulationRandom(2), new InMemoryLogStore(), out _));
 
         Assert.Contains("belongs to group", thrown.Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void Bytes_that_have_changed_are_no_batch()
+    public void A_batch_with_a_flipped_bit_is_rejected()
     {
         var random = new SimulationRandom(3);
         var batch = new JournalBatch();
@@ -111,7 +111,7 @@ public sealed class JournalTests : IDisposable
     }
 
     private JournalFiles Open(ILogStore log, out RestoredLog restored) =>
-        JournalFiles.Open(new SystemDisk(_folder), Group, Memory, new SimulationRandom(4), log, out restored);
+        JournalFiles.Open(new SystemDisk(_folder), Group, LocalIncarnation, new SimulationRandom(4), log, out restored);
 
     private void Save(JournalFiles files, int upTo, int last)
     {

@@ -27,7 +27,7 @@ public sealed class SegmentWritingTests
                 batch.Append(new LogIndex(index), new Term(1 + (index / 7)), RandomBytes(_random.NextBelow(Block)));
             if (round % 2 == 0)
                 batch.KnownPeers([PeerId.FromRawUnchecked(RandomBytes(PeerId.Length))]);
-            var header = new BatchHeader(Salt: 5, Number: 6, Covers: 1, BodyLength: 0, new Term(7), Vote: null, new LogIndex(8));
+            var header = new BatchHeader(Salt: 5, Number: 6, BatchCount: 1, BodyLength: 0, new Term(7), Vote: null, new LogIndex(8));
             var tornWrite = RandomBytes(40 * Block);
 
             Assert.Equal(
@@ -95,7 +95,7 @@ public sealed class SegmentWritingTests
             Assert.Equal(used, disk.Used);
         }
 
-        disk.Cut();
+        disk.LosePower();
         var reopened = new InMemoryLogStore();
         Open(disk, reopened).Dispose();
         Assert.Equal(EntriesOf(log), EntriesOf(reopened));

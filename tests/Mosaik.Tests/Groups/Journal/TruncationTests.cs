@@ -21,7 +21,7 @@ public sealed class TruncationTests
     [Theory]
     [InlineData(true, 12, 10), InlineData(true, 40, 10), InlineData(true, 60, 10), InlineData(true, 100, 10), InlineData(true, 20, 5000)]
     [InlineData(false, 12, 10), InlineData(false, 40, 10), InlineData(false, 60, 10), InlineData(false, 100, 10), InlineData(false, 20, 5000)]
-    public void Every_cut_that_loses_a_batch_is_detected(bool recordsLength, int batches, int entryBytes)
+    public void Every_truncation_that_loses_a_batch_is_detected(bool recordsLength, int batches, int entryBytes)
     {
         var (disk, last, end) = Write(recordsLength, Enumerable.Repeat(entryBytes, batches));
         var whole = Read(disk, last);
@@ -114,13 +114,13 @@ public sealed class TruncationTests
     private (IDisk Disk, string Last, int End) Write(bool recordsLength, IEnumerable<int> entries, int restartsEvery = int.MaxValue)
     {
         var (disk, index, end) = (new FakeDisk(_random).Root, 0UL, (Name: "", Block: 0));
-        foreach (var life in entries.Chunk(restartsEvery))
+        foreach (var session in entries.Chunk(restartsEvery))
         {
             using var files = Open(disk);
-            foreach (var bytes in life)
+            foreach (var bytes in session)
             {
                 Append(files, ++index, bytes);
-                if (files.NextSegmentBytes is { } length && !disk.List().Contains(JournalFiles.Prepared))
+                if (files.NextSegmentBytes is { } length && !disk.List().Contains(JournalFiles.PreallocatedName))
                     JournalFiles.PrepareSegment(disk, length);
             }
 

@@ -27,7 +27,7 @@ public sealed class AgreedTimeTests : IDisposable
     public void It_follows_a_quorum_and_advances_slowly_while_the_clocks_are_behind(bool isMajority, bool isRepeatable) => _stored.Run(async () =>
     {
         var options = (isMajority ? Three : new GroupOptions()) with { AgreesOnTime = true, RepeatableCalls = isRepeatable };
-        var (hosts, groups) = await StartAsync(options, saves: false);
+        var (hosts, groups) = await StartAsync(options, usesSnapshots: false);
         var leader = Array.FindIndex(groups, static group => group.IsLeader);
         var follower = groups[(leader + 1) % 3];
         hosts[leader].Clock!.WallOffset = TimeSpan.FromSeconds(20);
@@ -53,9 +53,9 @@ public sealed class AgreedTimeTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void It_does_not_go_back_after_a_power_cut_of_all_nor_for_a_member_that_comes_late(bool saves) => _stored.Run(async () =>
+    public void Time_does_not_decrease_after_a_cluster_power_cut_or_on_a_new_member(bool usesSnapshots) => _stored.Run(async () =>
     {
-        var (hosts, groups) = await StartAsync(Three with { RepeatableCalls = true }, saves);
+        var (hosts, groups) = await StartAsync(Three with { RepeatableCalls = true }, usesSnapshots);
         Array.ForEach(hosts, static host => host.Clock!.WallOffset = TimeSpan.FromMilliseconds(Hour));
         await World.DelayAsync(6);
         long first = await groups[0].ExecuteAsync(0);
@@ -63,23 +63,23 @@ public sealed class AgreedTimeTests : IDisposable
         Array.ForEach(hosts, static host => host.Clock!.WallOffset = TimeSpan.Zero);
         for (var i = 0; i < 70; i++)
             await groups[0].ExecuteAsync(i);
-        await _stored.CutAsync(hosts);
+        await _stored.CutPowerAsync(hosts);
         foreach (var host in hosts)
             await _stored.StartAsync(host);
-        groups = await JoinAsync(hosts, Three with { RepeatableCalls = true }, saves);
+        groups = await JoinAsync(hosts, Three with { RepeatableCalls = true }, usesSnapshots);
         Assert.InRange(await groups[1].ExecuteAsync(1) - first, 0, 60_000);
 
-        var late = await JoinAsync(await _stored.StartAsync(1), Three with { RepeatableCalls = true, Role = GroupRole.Learner }, saves);
+        var late = await JoinAsync(await _stored.StartAsync(1), Three with { RepeatableCalls = true, Role = GroupRole.Learner }, usesSnapshots);
         Assert.InRange(await late[0].ExecuteAsync(1) - first, 0, 60_000);
         await AssertSameAsync([.. groups, .. late], 73);
     });
 
     [Fact]
-    public void The_time_of_a_history_that_is_taken_back_goes_with_it() => _stored.Run(async () =>
+    public void A_rollback_also_rolls_back_the_time() => _stored.Run(async () =>
     {
-        var (hosts, groups) = await StartAsync(new GroupOptions { AgreesOnTime = true }, saves: false);
+        var (hosts, groups) = await StartAsync(new GroupOptions { AgreesOnTime = true }, usesSnapshots: false);
         await groups[0].ExecuteAsync(0);
-        World.Cut([hosts[2].Node], [hosts[0].Node, hosts[1].Node]);
+        World.Partition([hosts[2].Node], [hosts[0].Node, hosts[1].Node]);
         await World.DelayAsync(15);
         hosts[2].Clock!.WallOffset = TimeSpan.FromMilliseconds(Hour);
         await groups[2].ExecuteAsync(1);
@@ -92,11 +92,11 @@ public sealed class AgreedTimeTests : IDisposable
     });
 
     [Fact]
-    public void Without_the_option_it_is_another_group_and_asking_for_the_time_says_what_to_set() => _stored.Run(async () =>
+    public void Without_AgreesOnTime_the_group_id_differs_and_reading_the_time_fails() => _stored.Run(async () =>
     {
         var node = await World.StartAsync();
-        var with = node.Groups.Join(StoredWorld.Key, new Times(saves: false), new GroupOptions { AgreesOnTime = true });
-        var without = node.Groups.Join(StoredWorld.Key, new Times(saves: false));
+        var with = node.Groups.Join(StoredWorld.Key, new Times(usesSnapshots: false), new GroupOptions { AgreesOnTime = true });
+        var without = node.Groups.Join(StoredWorld.Key, new Times(usesSnapshots: false));
         Assert.NotEqual(with.Id, without.Id);
         await without.When.Online();
         var ended = await Assert.ThrowsAsync<GroupTerminatedException>(async () => await without.ExecuteAsync(1));
@@ -105,7 +105,7 @@ public sealed class AgreedTimeTests : IDisposable
     });
 
     [Fact]
-    public void A_saved_time_holds_against_earlier_stamps_and_what_is_no_time_is_refused()
+    public void A_loaded_clock_ignores_earlier_timestamps_and_rejects_invalid_data()
     {
         var (clock, loaded) = (new AgreedClock(), new AgreedClock());
         clock.Advance(0x0102, TimeSpan.Zero);
@@ -175,16 +175,16 @@ public sealed class AgreedTimeTests : IDisposable
         Assert.All(all, times => Assert.Equal(all[0].Order(), times));
     }
 
-    private async Task<(StoredWorld.Host[] Hosts, TimesGroup[] Groups)> StartAsync(GroupOptions options, bool saves)
+    private async Task<(StoredWorld.Host[] Hosts, TimesGroup[] Groups)> StartAsync(GroupOptions options, bool usesSnapshots)
     {
         var hosts = await _stored.StartAsync(3, withClocks: true);
-        return (hosts, await JoinAsync(hosts, options, saves));
+        return (hosts, await JoinAsync(hosts, options, usesSnapshots));
     }
 
-    private async Task<TimesGroup[]> JoinAsync(StoredWorld.Host[] hosts, GroupOptions options, bool saves)
+    private async Task<TimesGroup[]> JoinAsync(StoredWorld.Host[] hosts, GroupOptions options, bool usesSnapshots)
     {
-        TimesGroup[] groups = [.. hosts.Select(host => host.Node.Groups.Join(StoredWorld.Key, new Times(saves), options))];
-        await _stored.MeetAsync();
+        TimesGroup[] groups = [.. hosts.Select(host => host.Node.Groups.Join(StoredWorld.Key, new Times(usesSnapshots), options))];
+        await _stored.DiscoverAllAsync();
         await World.UntilAsync(() => groups.All(static group => group.IsOnline), 60, "all are online");
         await World.DelayAsync(3);
         return groups;
@@ -192,13 +192,13 @@ public sealed class AgreedTimeTests : IDisposable
 
     /// <summary>Keeps the time of each command.</summary>
     [WireName("times")]
-    private sealed class Times(bool saves) : IStateMachine<int, Unit, long[], long>, ISnapshotable, IResettable
+    private sealed class Times(bool usesSnapshots) : IStateMachine<int, Unit, long[], long>, ISnapshotable, IResettable
     {
         private readonly List<long> _all = [];
 
         public UniqueId Signature { get; } = UniqueId.From("times v1");
 
-        public IStateSync StateSync { get; } = saves ? new SnapshotSync(typeof(Times)) { RetainedCommands = 5 } : new LogReplaySync(typeof(Times));
+        public IStateSync StateSync { get; } = usesSnapshots ? new SnapshotSync(typeof(Times)) { RetainedCommands = 5 } : new LogReplaySync(typeof(Times));
 
         public long Apply(int command, in ApplyContext context)
         {

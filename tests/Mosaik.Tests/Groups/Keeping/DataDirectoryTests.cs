@@ -22,7 +22,7 @@ public sealed class DataDirectoryTests : IDisposable
     public void A_node_keeps_its_identity_and_its_groups() => _world.Run(async () =>
     {
         var node = await StartAsync();
-        var group = node.Groups.Join(StoredWorld.Key, new Lines(saves: false), new GroupOptions { IsStored = true });
+        var group = node.Groups.Join(StoredWorld.Key, new Lines(usesSnapshots: false), new GroupOptions { IsStored = true });
         await group.When.Online();
         await group.ExecuteAsync("kept");
         await node.DisposeAsync();
@@ -31,7 +31,7 @@ public sealed class DataDirectoryTests : IDisposable
 
         await using var again = await StartAsync();
         Assert.Equal(node.Local.Id, again.Local.Id);
-        Assert.Equal("kept", (await again.Groups.Join(StoredWorld.Key, new Lines(saves: false)).QueryAsync(default)).Result);
+        Assert.Equal("kept", (await again.Groups.Join(StoredWorld.Key, new Lines(usesSnapshots: false)).QueryAsync(default)).Result);
     });
 
     [Fact]

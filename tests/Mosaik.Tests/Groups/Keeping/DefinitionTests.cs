@@ -15,7 +15,7 @@ public sealed class DefinitionTests : IDisposable
     public void Dispose() => _stored.Dispose();
 
     [Fact]
-    public void Other_voter_counts_find_the_stored_data() => _stored.Run(async () =>
+    public void Stored_data_survives_a_change_of_the_voter_count() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(5);
         var first = await DeployAsync(hosts[..1], replicas: 1);
@@ -24,7 +24,7 @@ public sealed class DefinitionTests : IDisposable
         {
             await StopAsync(hosts);
             var maps = await DeployAsync(hosts[..count], count);
-            await HasAsync(maps, "apples", 12);
+            await UntilAllHaveAsync(maps, "apples", 12);
             Assert.All(maps, map => Assert.Equal(first[0].GroupId, map.GroupId));
         }
     });
@@ -42,16 +42,16 @@ public sealed class DefinitionTests : IDisposable
         await StopAsync(hosts);
 
         maps = await DeployAsync(hosts, replicas: 3);
-        await HasAsync(maps, "apples", writes);
-        await HasAsync(maps, "pears", 1);
+        await UntilAllHaveAsync(maps, "apples", writes);
+        await UntilAllHaveAsync(maps, "pears", 1);
         await World.UntilAsync(() => maps[0].Shared.Group.When.Status.Current.IsVoterSetComplete, 60, "all three vote");
         await maps[0].SetAsync("pears", 2);
-        await _stored.CutAsync(hosts);
-        await HasAsync(await DeployAsync(hosts, replicas: 3), "pears", 2);
+        await _stored.CutPowerAsync(hosts);
+        await UntilAllHaveAsync(await DeployAsync(hosts, replicas: 3), "pears", 2);
 
         // The old directory is still there, and must not be served again.
         await StopAsync(hosts);
-        await IsSuspendedAsync((await DeployAsync(hosts, replicas: null))[0], "Mosaik:Replicas");
+        await AssertSuspendedAsync((await DeployAsync(hosts, replicas: null))[0], "Mosaik:Replicas");
     });
 
     [Theory]
@@ -64,16 +64,16 @@ public sealed class DefinitionTests : IDisposable
         if (losesDisk)
             hosts[2].Disk = _stored.NewDisk();
         var map = (await DeployAsync(hosts[2..], replicas: null))[0];
-        await IsSuspendedAsync(map, "Mosaik:Replicas");
+        await AssertSuspendedAsync(map, "Mosaik:Replicas");
 
         // It does not start empty when the others stop either.
         await StopAsync(hosts[..2]);
-        await IsSuspendedAsync(map, "Mosaik:Replicas");
-        await HasAsync(await DeployAsync(hosts, replicas: 3), "apples", 12);
+        await AssertSuspendedAsync(map, "Mosaik:Replicas");
+        await UntilAllHaveAsync(await DeployAsync(hosts, replicas: 3), "apples", 12);
     });
 
     [Fact]
-    public void Other_types_are_named_and_start_empty_only_on_request() => _stored.Run(async () =>
+    public void Changed_types_are_reported_and_start_empty_only_on_request() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(2);
         await (await DeployAsync(hosts[..1], replicas: null))[0].SetAsync("apples", 12);
@@ -112,7 +112,7 @@ public sealed class DefinitionTests : IDisposable
         await StopAsync(hosts[..1]);
         await World.DelayAsync(20);
         await _stored.StartAsync(hosts[0]);
-        await HasAsync([fresh, hosts[0].Node.Collections.Map<string, int>("stock")], "apples", 12);
+        await UntilAllHaveAsync([fresh, hosts[0].Node.Collections.Map<string, int>("stock")], "apples", 12);
     });
 
     [Fact]
@@ -132,7 +132,7 @@ public sealed class DefinitionTests : IDisposable
         await World.DelayAsync(20);
         Assert.All(groups, static group => Assert.Contains("as \"Lines\", but this node opens it as \"Lines (json)\"", group.MissingVoters, StringComparison.Ordinal));
         foreach (var map in maps)
-            await IsSuspendedAsync(map, "format::json");
+            await AssertSuspendedAsync(map, "format::json");
         Assert.Contains("[WireName]", groups[0].MissingVoters, StringComparison.Ordinal);
 
         var watching = maps[1].WatchAsync().FirstAsync().AsTask();
@@ -154,12 +154,12 @@ public sealed class DefinitionTests : IDisposable
     });
 
     [Fact]
-    public void A_new_collection_is_bootstrapped_only_beside_a_quorum_of_an_existing_one() => _stored.Run(async () =>
+    public void Bootstrapping_a_new_collection_needs_the_quorum_of_an_existing_one() => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(8);
         var stock = await DeployAsync(hosts, replicas: 3);
         await stock[0].SetAsync("apples", 12);
-        await HasAsync(stock, "apples", 12);
+        await UntilAllHaveAsync(stock, "apples", 12);
         var voters = stock[0].Shared.Group.When.Status.Current.Voters.Select(static voter => voter.PeerId).ToList();
         var minority = hosts.Where(host => !voters.Contains(host.Node.Local.Id)).Take(3).ToArray();
         var majority = hosts.Except(minority).ToArray();
@@ -170,8 +170,8 @@ public sealed class DefinitionTests : IDisposable
         Assert.All(orders[..3], static map => Assert.Contains("needs a quorum of \"stock\"", map.MissingVoters, StringComparison.Ordinal));
 
         World.Transports.Links.Heal();
-        await _stored.MeetAsync();
-        await HasAsync(orders, "first", 1);
+        await _stored.DiscoverAllAsync();
+        await UntilAllHaveAsync(orders, "first", 1);
         Assert.All(hosts, static host => Assert.DoesNotContain(host.Log.Lines, static line => line.Id == 4040));
     });
 
@@ -182,7 +182,7 @@ public sealed class DefinitionTests : IDisposable
         hosts[0].Peers = [$"{hosts[1].Node.Local.Id}@192.0.2.1:7001"];
         await StopAsync(hosts);
         await (await DeployAsync(hosts[..1], replicas: 1))[0].SetAsync("apples", 12);
-        await HasAsync(await DeployAsync(hosts[..1], replicas: 1), "apples", 12);
+        await UntilAllHaveAsync(await DeployAsync(hosts[..1], replicas: 1), "apples", 12);
         var orders = hosts[0].Node.Collections.Map<string, int>("orders");
         await World.DelayAsync(30);
         Assert.False(orders.When.Online().IsMet);
@@ -196,15 +196,15 @@ public sealed class DefinitionTests : IDisposable
         var options = GroupOptions.Replicas(1) with { IsStored = false };
         var voter = (await _stored.JoinAsync(hosts[..1], options))[0];
         var learner = (await _stored.JoinAsync(hosts[1..], options with { Role = GroupRole.Learner }))[0];
-        await _stored.CompleteAsync(voter, learner);
+        await _stored.UntilCompleteAsync(voter, learner);
         await voter.ExecuteAsync("old");
-        await _stored.HasAsync(["old"], voter, learner);
+        await _stored.AssertLinesAsync(["old"], voter, learner);
         await voter.DisposeAsync();
 
         voter = (await _stored.JoinAsync(hosts[..1], options))[0];
         await World.DelayAsync(30);
         await voter.ExecuteAsync("new");
-        await _stored.CompleteAsync(learner);
+        await _stored.UntilCompleteAsync(learner);
         await World.DelayAsync(1);
         Assert.Equal("new", (await learner.QueryAsync(default)).Result);
     });
@@ -227,10 +227,10 @@ public sealed class DefinitionTests : IDisposable
             await _stored.StopAsync(host);
     }
 
-    private Task HasAsync(Map<string, int>[] maps, string key, int value) => World.UntilAsync(
+    private Task UntilAllHaveAsync(Map<string, int>[] maps, string key, int value) => World.UntilAsync(
         () => maps.All(map => map.When.Online().IsMet && map.TryGetValue(key, out var found) && found == value), 90, $"all have {key} = {value}");
 
-    private async Task IsSuspendedAsync(Map<string, int> map, string reason)
+    private async Task AssertSuspendedAsync(Map<string, int> map, string reason)
     {
         var offline = await Assert.ThrowsAnyAsync<CollectionOfflineException>(async () => await map.SetAsync("plums", 1));
         Assert.Contains(reason, offline.Message, StringComparison.Ordinal);

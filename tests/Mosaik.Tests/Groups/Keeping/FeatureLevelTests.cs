@@ -15,7 +15,7 @@ public sealed class FeatureLevelTests : IDisposable
     private static readonly GroupOptions Three = GroupOptions.Replicas(3);
 
     private readonly StoredWorld _stored = new();
-    private bool _saves = true;
+    private bool _usesSnapshots = true;
 
     public void Dispose() => _stored.Dispose();
 
@@ -29,23 +29,23 @@ public sealed class FeatureLevelTests : IDisposable
         await AssertPendingAsync(groups[0].ActivateFeatureLevelAsync(2).AsTask(), "is not connected");
 
         groups[2] = await RestartAsync(hosts[2], release: 1);
-        await _stored.HasAsync(["a@1"], groups);
+        await _stored.AssertLinesAsync(["a@1"], groups);
         foreach (var group in groups[..2])
             await AssertPendingAsync(group.ActivateFeatureLevelAsync(2).AsTask(), $"{hosts[2].Node.Local.Id:N} does not support feature level 2");
 
         groups[2] = await RestartAsync(hosts[2], release: 2);
-        await _stored.CompleteAsync(groups);
+        await _stored.UntilCompleteAsync(groups);
         var follower = groups.First(static group => !group.IsLeader);
         await follower.ActivateFeatureLevelAsync(2);
         await follower.ExecuteAsync("new");
-        await _stored.HasAsync(["a@1", "new@2"], groups);
+        await _stored.AssertLinesAsync(["a@1", "new@2"], groups);
     });
 
     [Theory]
     [InlineData(true, 0), InlineData(true, 70), InlineData(false, 70)]
-    public void The_level_survives_compaction_restarts_recovery_and_new_voters(bool saves, int writes) => _stored.Run(async () =>
+    public void The_level_survives_compaction_restarts_recovery_and_new_voters(bool usesSnapshots, int writes) => _stored.Run(async () =>
     {
-        _saves = saves;
+        _usesSnapshots = usesSnapshots;
         var (hosts, groups) = await StartAsync();
         await groups[0].ExecuteAsync("a");
         await groups[0].ActivateFeatureLevelAsync(2);
@@ -53,7 +53,7 @@ public sealed class FeatureLevelTests : IDisposable
             await groups[0].ExecuteAsync("new");
         await _stored.World.DelayAsync(1);
         var (id, survivor) = (groups[0].Id, hosts[0].Node.Local.Id);
-        await _stored.CutAsync(hosts);
+        await _stored.CutPowerAsync(hosts);
         var folder = hosts[0].FolderOf(id);
         Assert.Equal(writes > 0, folder.List().Any(JournalFiles.IsSnapshot));
 
@@ -69,9 +69,9 @@ public sealed class FeatureLevelTests : IDisposable
         (hosts[1].Disk, hosts[2].Disk) = (_stored.NewDisk(), _stored.NewDisk());
         for (var i = 0; i < hosts.Length; i++)
             groups[i] = await RestartAsync(hosts[i], release: 2);
-        await _stored.CompleteAsync(groups);
+        await _stored.UntilCompleteAsync(groups);
         await groups[2].ExecuteAsync("new");
-        await _stored.HasAsync(["a@1", .. Enumerable.Repeat("new@2", writes + 1)], groups);
+        await _stored.AssertLinesAsync(["a@1", .. Enumerable.Repeat("new@2", writes + 1)], groups);
     });
 
     [Fact]
@@ -95,7 +95,7 @@ public sealed class FeatureLevelTests : IDisposable
 
         learner = await RestartAsync(late, release: 2, GroupRole.Learner);
         await learner.ActivateFeatureLevelAsync(2);
-        await _stored.HasAsync(["a@1", "new@2"], learner);
+        await _stored.AssertLinesAsync(["a@1", "new@2"], learner);
     });
 
     [Fact]
@@ -106,7 +106,7 @@ public sealed class FeatureLevelTests : IDisposable
         var learner = await RestartAsync(old, release: 1, GroupRole.Learner);
         await learner.When.Online();
         var leader = Array.FindIndex(groups, static group => group.IsLeader);
-        _stored.World.Cut([old.Node], [hosts[leader].Node]);
+        _stored.World.Partition([old.Node], [hosts[leader].Node]);
         await _stored.World.DelayAsync(60);
         Assert.Equal(2, learner.Bonds.Count);
         await groups[leader].ActivateFeatureLevelAsync(2);
@@ -135,18 +135,18 @@ public sealed class FeatureLevelTests : IDisposable
         await groups[0].ActivateFeatureLevelAsync(2);
         await groups[0].ExecuteAsync("new");
         await _stored.World.DelayAsync(1);
-        await _stored.CutAsync(hosts);
+        await _stored.CutPowerAsync(hosts);
         hosts[0].Disk = backup;
         await RecoverAsync(hosts[0], groups[0] = await RestartAsync(hosts[0], release: 1), []);
         for (var i = 1; i < hosts.Length; i++)
             groups[i] = await RestartAsync(hosts[i], release: 2);
-        await _stored.HasAsync(["a@1"], groups);
+        await _stored.AssertLinesAsync(["a@1"], groups);
     });
 
     [Fact]
     public void A_group_without_a_quorum_stays_at_level_1() => _stored.Run(async () =>
     {
-        var group = (await _stored.StartAsync(1))[0].Node.Groups.Join(StoredWorld.Key, new Release(2, _saves));
+        var group = (await _stored.StartAsync(1))[0].Node.Groups.Join(StoredWorld.Key, new Release(2, _usesSnapshots));
         await group.When.Online();
         await group.ActivateFeatureLevelAsync(1);
         await Assert.ThrowsAsync<NotSupportedException>(async () => await group.ActivateFeatureLevelAsync(2));
@@ -157,7 +157,7 @@ public sealed class FeatureLevelTests : IDisposable
     [Fact]
     public void A_committed_command_with_an_appended_field_is_not_applied() => _stored.Run(async () =>
     {
-        var group = (await _stored.StartAsync(1))[0].Node.Groups.Join(StoredWorld.Key, new Release(1, _saves));
+        var group = (await _stored.StartAsync(1))[0].Node.Groups.Join(StoredWorld.Key, new Release(1, _usesSnapshots));
         await group.When.Online();
         await group.ExecuteEncodedAsync("a", [1, 97], default, CancellationToken.None);
         await Assert.ThrowsAsync<GroupTerminatedException>(async () => await group.ExecuteEncodedAsync("a", [1, 97, 0], default, CancellationToken.None));
@@ -188,15 +188,15 @@ public sealed class FeatureLevelTests : IDisposable
     private async Task<(Host[] Hosts, LinesGroup[] Groups)> StartAsync()
     {
         var hosts = await _stored.StartAsync(3);
-        var groups = Array.ConvertAll(hosts, host => host.Node.Groups.Join(StoredWorld.Key, new Release(2, _saves), Three));
-        await _stored.MeetAsync();
-        await _stored.CompleteAsync(groups);
+        var groups = Array.ConvertAll(hosts, host => host.Node.Groups.Join(StoredWorld.Key, new Release(2, _usesSnapshots), Three));
+        await _stored.DiscoverAllAsync();
+        await _stored.UntilCompleteAsync(groups);
         return (hosts, groups);
     }
 
     private async Task RecoverAsync(Host survivor, LinesGroup group, Host[] lost)
     {
-        await _stored.CutAsync(lost);
+        await _stored.CutPowerAsync(lost);
         await _stored.World.DelayAsync(30);
         Assert.Null(await survivor.Node.Groups.Find(group.Id)!.RecoverAsync()); // the node has joined the group
     }
@@ -206,15 +206,15 @@ public sealed class FeatureLevelTests : IDisposable
         if (host.Running is not null)
             await _stored.StopAsync(host);
         await _stored.StartAsync(host);
-        var group = host.Node.Groups.Join(StoredWorld.Key, new Release(release, _saves), Three with { Role = role });
-        await _stored.MeetAsync();
+        var group = host.Node.Groups.Join(StoredWorld.Key, new Release(release, _usesSnapshots), Three with { Role = role });
+        await _stored.DiscoverAllAsync();
         return group;
     }
 
     /// <summary>Records each command with the level at which it was applied.</summary>
-    private sealed class Release(int level, bool saves) : IStateMachine<string, Unit, string>, ISnapshotable, IResettable, IFeatureLevels<string>
+    private sealed class Release(int level, bool usesSnapshots) : IStateMachine<string, Unit, string>, ISnapshotable, IResettable, IFeatureLevels<string>
     {
-        private readonly Lines _lines = new(saves);
+        private readonly Lines _lines = new(usesSnapshots);
 
         public UniqueId Signature => _lines.Signature;
 

@@ -34,7 +34,7 @@ public sealed class FormatTests : IDisposable
     });
 
     [Fact]
-    public void So_are_those_that_this_version_writes() => _world.Run(async () =>
+    public void Directories_written_by_this_version_are_opened() => _world.Run(async () =>
     {
         await WriteAsync();
         if (Environment.GetEnvironmentVariable("MOSAIK_RECORD_DATA") is { } archive)
@@ -45,7 +45,7 @@ public sealed class FormatTests : IDisposable
     /// <summary>Writes the directories of two nodes, with every kind of snapshot and record.</summary>
     private async Task WriteAsync()
     {
-        var (a, b) = await StartAsync(mayFound: true);
+        var (a, b) = await StartAsync(allowBootstrap: true);
         for (var i = 0; i < Count; i++)
         {
             await a.Replayed.ExecuteAsync(All[i]);
@@ -62,7 +62,7 @@ public sealed class FormatTests : IDisposable
     private async Task ReadAsync()
     {
         Assert.All(Directory.GetDirectories(Path.Combine(_root, "a", "groups")), static f => Assert.NotEmpty(Directory.GetFiles(f, "*.state")));
-        var (a, b) = await StartAsync(mayFound: false);
+        var (a, b) = await StartAsync(allowBootstrap: false);
         await a.Saved.ExecuteOnceAsync(All[0], UniqueId.From(All[0]));
         foreach (var member in new[] { a, b })
         {
@@ -76,15 +76,15 @@ public sealed class FormatTests : IDisposable
         await Task.WhenAll(a.Node.DisposeAsync().AsTask(), b.Node.DisposeAsync().AsTask());
     }
 
-    private async Task<(Member A, Member B)> StartAsync(bool mayFound)
+    private async Task<(Member A, Member B)> StartAsync(bool allowBootstrap)
     {
-        var (a, b) = (await StartAsync("a", mayFound), await StartAsync("b", mayFound));
+        var (a, b) = (await StartAsync("a", allowBootstrap), await StartAsync("b", allowBootstrap));
         await _world.DiscoverAsync(a.Node, b.Node);
         await _world.UntilAsync(() => a.IsOnline && b.IsOnline, 30, "all are online");
         return (a, b);
     }
 
-    private async Task<Member> StartAsync(string name, bool mayFound)
+    private async Task<Member> StartAsync(string name, bool allowBootstrap)
     {
         var small = new JournalLimits { Segments = new(8 * JournalBlock.Size, 8 * JournalBlock.Size), SnapshotAfterBytes = 15 * JournalBlock.Size };
         var node = await _world.Discovery.StartAsync(network: "format one", configure: options => options with
@@ -93,13 +93,13 @@ public sealed class FormatTests : IDisposable
             DataDirectory = Path.Combine(_root, name),
             Disk = new DiskSetup { Limits = small },
         });
-        var two = GroupOptions.Replicas(2) with { AllowBootstrap = mayFound };
+        var two = GroupOptions.Replicas(2) with { AllowBootstrap = allowBootstrap };
         return new Member(
             node,
-            node.Groups.Join(GroupKey.FromSecret("replayed"), new Lines(saves: false), two),
-            node.Groups.Join(GroupKey.FromSecret("saved"), new Lines(saves: true), two with { RepeatableCalls = true }),
-            node.Collections.Map<string, int>("map", new CollectionOptions { AllowBootstrap = mayFound }),
-            node.Collections.PriorityQueue<int, string, int>("queue", options: new CollectionOptions { Safety = two.Safety, AllowBootstrap = mayFound }));
+            node.Groups.Join(GroupKey.FromSecret("replayed"), new Lines(usesSnapshots: false), two),
+            node.Groups.Join(GroupKey.FromSecret("saved"), new Lines(usesSnapshots: true), two with { RepeatableCalls = true }),
+            node.Collections.Map<string, int>("map", new CollectionOptions { AllowBootstrap = allowBootstrap }),
+            node.Collections.PriorityQueue<int, string, int>("queue", options: new CollectionOptions { Safety = two.Safety, AllowBootstrap = allowBootstrap }));
     }
 
     private sealed record Member(

@@ -24,7 +24,7 @@ public sealed class ScaleDownTests : IDisposable
     [InlineData(3, "+abc -c -a +d -b +e"), InlineData(3, "+abc +de -ab -c -d +fg"), InlineData(3, "+abc -ab +defg -cdef +h")]
     [InlineData(5, "+abcde -abc -d +f -e +gh +ij"), InlineData(3, "+Abc -bc -A +A +d")]
     [InlineData(3, "+ABC +def -C -B -A -def +ABCdef"), InlineData(3, "+abc +DEF -abcDEF +DEF")]
-    public void No_orderly_operation_ends_the_quorum(int replicas, string steps) => _world.Run(async () =>
+    public void Graceful_scaling_never_loses_the_quorum_permanently(int replicas, string steps) => _world.Run(async () =>
     {
         _replicas = replicas;
         await RunAsync(steps);

@@ -10,18 +10,18 @@ public sealed class SettlingTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void Each_member_may_lose_its_memory_as_soon_as_the_one_before_has_settled() => _world.Run(async () =>
+    public void Each_member_may_lose_its_disk_once_the_previous_one_has_settled() => _world.Run(async () =>
     {
         var options = new GroupOptions { Safety = Safety.Majority(3) };
         var hosts = await _world.StartAsync(3);
         var groups = await _world.JoinAsync(hosts, options);
-        await _world.CompleteAsync(groups);
+        await _world.UntilCompleteAsync(groups);
         await groups[0].ExecuteAsync("kept");
 
         _world.Latency = 0.2; // slows down each voter set change
         for (var i = 0; i < hosts.Length; i++)
         {
-            await _world.CutAsync(hosts[i]);
+            await _world.CutPowerAsync(hosts[i]);
             hosts[i].Disk = _world.NewDisk();
             await _world.StartAsync(hosts[i]);
             var group = groups[i] = (await _world.JoinAsync([hosts[i]], options))[0];
@@ -31,18 +31,18 @@ public sealed class SettlingTests : IDisposable
             await _world.World.UntilAsync(() => group.HasSettled, 60, "it has taken the place of the old one");
         }
 
-        await _world.HasAsync(["kept"], groups);
+        await _world.AssertLinesAsync(["kept"], groups);
     });
 
     [Fact]
-    public void After_a_power_cut_of_all_a_member_settles_only_when_it_has_the_last_acknowledged_write() => _world.Run(async () =>
+    public void After_a_cluster_power_cut_a_member_settles_only_with_the_last_acknowledged_write() => _world.Run(async () =>
     {
         var options = new GroupOptions { Safety = Safety.Majority(3) };
         var hosts = await _world.StartAsync(3);
         var groups = await _world.JoinAsync(hosts, options);
-        await _world.CompleteAsync(groups);
+        await _world.UntilCompleteAsync(groups);
         await groups[0].ExecuteAsync("kept");
-        await _world.CutAsync(hosts);
+        await _world.CutPowerAsync(hosts);
 
         _world.Latency = 0.2; // the new leader is online for one flush before it commits
         foreach (var host in hosts)
@@ -54,17 +54,17 @@ public sealed class SettlingTests : IDisposable
     });
 
     [Theory, InlineData(3), InlineData(5)]
-    public void After_a_power_cut_of_all_the_next_commit_takes_one_election(int voters) => _world.Run(async () =>
+    public void After_a_cluster_power_cut_the_next_commit_takes_one_election(int voters) => _world.Run(async () =>
     {
         var options = new GroupOptions { Safety = Safety.Majority(voters) };
         var election = options.Consensus.ElectionTimeout + options.Consensus.ElectionTimeoutJitter;
         var hosts = await _world.StartAsync(voters);
         var groups = await _world.JoinAsync(hosts, options);
-        await _world.CompleteAsync(groups);
+        await _world.UntilCompleteAsync(groups);
         for (var round = 0; round < 5; round++)
         {
             await groups[0].ExecuteAsync("before");
-            await _world.CutAsync(hosts);
+            await _world.CutPowerAsync(hosts);
             foreach (var host in hosts)
                 await _world.StartAsync(host);
             var started = _world.World.Time.GetTimestamp();
@@ -85,7 +85,7 @@ public sealed class SettlingTests : IDisposable
             await group.When.Online();
 
         var leader = Array.FindIndex(groups, static g => g.IsLeader);
-        await _world.CutAsync(hosts[leader]);
+        await _world.CutPowerAsync(hosts[leader]);
         await _world.World.UntilAsync(() => groups.Where((_, i) => i != leader).Any(static g => g.IsLeader), 60, "another one leads");
     });
 }

@@ -14,7 +14,7 @@ public sealed class StoredCollectionTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void Every_kind_comes_back_from_its_saved_state(bool isMajority) => _stored.Run(async () =>
+    public void Every_collection_type_is_restored_from_its_snapshot(bool isMajority) => _stored.Run(async () =>
     {
         var options = new CollectionOptions { Safety = isMajority ? Safety.Majority(1) : Safety.Available };
         var host = (await _stored.StartAsync(1))[0];
@@ -32,7 +32,7 @@ public sealed class StoredCollectionTests : IDisposable
         }
 
         var (before, revision) = (all.ToString(), all.Map.Revision);
-        await _stored.CutAsync(host);
+        await _stored.CutPowerAsync(host);
         var groups = host.Disk!.Root.Open("groups");
         Assert.Equal(6, groups.ListFolders().Count(name => groups.Open(name).List().Any(static n => n.EndsWith(".state", StringComparison.Ordinal))));
         await _stored.StartAsync(host);
@@ -44,7 +44,7 @@ public sealed class StoredCollectionTests : IDisposable
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void What_a_late_member_has_fetched_is_on_its_own_disk(bool isMajority) => _stored.Run(async () =>
+    public void A_new_member_persists_the_snapshot_that_it_fetches(bool isMajority) => _stored.Run(async () =>
     {
         var options = new CollectionOptions
         {
@@ -57,11 +57,11 @@ public sealed class StoredCollectionTests : IDisposable
         for (var i = 0; i < Writes; i++)
             await map.SetAsync(i, i * i);
         var late = hosts[1].Node.Collections.MapReader<int, int>("squares", options);
-        await _stored.MeetAsync();
+        await _stored.DiscoverAllAsync();
         await late.When.Online();
         await map.SetAsync(Writes, 0);
         await _stored.World.DelayAsync(2);
-        await _stored.CutAsync(hosts);
+        await _stored.CutPowerAsync(hosts);
 
         // The reader loads the map without any other member.
         await _stored.StartAsync(hosts[1]);
@@ -73,14 +73,14 @@ public sealed class StoredCollectionTests : IDisposable
     /// <summary>The power fails <paramref name="seconds"/> after the member has adopted the state of the others.</summary>
     [Theory]
     [InlineData(0.0), InlineData(0.5)]
-    public void What_a_member_has_to_merge_outlives_a_power_cut(double seconds) => _stored.Run(async () =>
+    public void Writes_that_await_merging_survive_a_power_cut(double seconds) => _stored.Run(async () =>
     {
         var hosts = await _stored.StartAsync(3);
         Map<int, int>[] maps = [.. hosts.Select(static host => host.Node.Collections.Map<int, int>("merged"))];
-        await _stored.MeetAsync();
+        await _stored.DiscoverAllAsync();
         await _stored.World.UntilAsync(() => maps.All(static map => map.When.Online().IsMet), 30, "all are online");
         await maps[0].SetAsync(0, 0);
-        _stored.World.Cut([hosts[0].Node], [hosts[1].Node, hosts[2].Node]);
+        _stored.World.Partition([hosts[0].Node], [hosts[1].Node, hosts[2].Node]);
         await _stored.World.DelayAsync(20);
         for (var i = 1; i <= 10; i++)
         {
@@ -91,16 +91,16 @@ public sealed class StoredCollectionTests : IDisposable
         // Isolate the member as soon as it has their state, so that its merged writes do not reach them.
         _stored.World.Transports.Links.Default = new() { MinLatency = TimeSpan.FromMilliseconds(20), MaxLatency = TimeSpan.FromMilliseconds(20) };
         _stored.World.Transports.Links.Heal();
-        await _stored.MeetAsync();
+        await _stored.DiscoverAllAsync();
         while (!maps[0].ContainsKey(-10))
             await _stored.World.DelayAsync(0.001);
-        _stored.World.Cut([hosts[0].Node], [hosts[1].Node, hosts[2].Node]);
+        _stored.World.Partition([hosts[0].Node], [hosts[1].Node, hosts[2].Node]);
         await _stored.World.DelayAsync(seconds);
-        await _stored.CutAsync(hosts[0]);
+        await _stored.CutPowerAsync(hosts[0]);
         Assert.False(maps[1].ContainsKey(10));
         await _stored.StartAsync(hosts[0]);
         maps[0] = hosts[0].Node.Collections.Map<int, int>("merged");
-        await _stored.MeetAsync();
+        await _stored.DiscoverAllAsync();
         await _stored.World.UntilAsync(() => maps.All(static map => map.Count == 21), 90, "all have everything");
     });
 

@@ -12,7 +12,7 @@ public sealed class StoredTransferTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Fact]
-    public void What_a_member_has_fetched_by_itself_is_on_its_disk() => _world.Run(async () =>
+    public void A_state_fetched_by_a_custom_transfer_is_persisted() => _world.Run(async () =>
     {
         var options = new GroupOptions { RejoinTimeout = TimeSpan.FromSeconds(1) };
         var first = (await _world.StartAsync(1))[0];
@@ -25,21 +25,21 @@ public sealed class StoredTransferTests : IDisposable
         var late = (await _world.StartAsync(1))[0];
         var machine = new OfferedLines(_offered);
         group = late.Node.Groups.Join(StoredWorld.Key, machine, options);
-        await _world.MeetAsync();
-        await _world.HasAsync(lines, group);
+        await _world.DiscoverAllAsync();
+        await _world.AssertLinesAsync(lines, group);
         Assert.Equal(1, machine.Fetches);
 
         await _world.World.DelayAsync(5); // Available writes to disk asynchronously
-        await _world.CutAsync(first, late);
+        await _world.CutPowerAsync(first, late);
         _offered.Clear();
         await _world.StartAsync(late);
-        await _world.HasAsync(lines, late.Node.Groups.Join(StoredWorld.Key, new OfferedLines(_offered), options));
+        await _world.AssertLinesAsync(lines, late.Node.Groups.Join(StoredWorld.Key, new OfferedLines(_offered), options));
     });
 
     /// <summary>Offers its state as an index into a list that all members share.</summary>
     private sealed class OfferedLines(List<ReadOnlyMemory<byte>[]> offered) : IStateMachine<string, Unit, string>, IStateTransfer
     {
-        private readonly Lines _lines = new(saves: true);
+        private readonly Lines _lines = new(usesSnapshots: true);
 
         public int Fetches { get; private set; }
 

@@ -57,13 +57,13 @@ internal sealed class StoredWorld : IDisposable
         var disk = new DiskSetup { Disk = host.Disk?.Root, Limits = Limits, Latency = () => World.DelayAsync(Latency) };
         host.Running = await World.Discovery.StartAsync(
             clock: host.Clock, configure: o => o with { SecretKey = host.Key, Disk = disk, Replicas = host.Replicas, Peers = host.Peers, LoggerFactory = host.Log });
-        await MeetAsync();
+        await DiscoverAllAsync();
     }
 
-    public Task MeetAsync() => World.DiscoverAsync([.. _hosts.Select(static h => h.Running).OfType<Network>()]);
+    public Task DiscoverAllAsync() => World.DiscoverAsync([.. _hosts.Select(static h => h.Running).OfType<Network>()]);
 
     /// <summary>Cuts the power of the given hosts simultaneously.</summary>
-    public async Task CutAsync(params Host[] hosts)
+    public async Task CutPowerAsync(params Host[] hosts)
     {
         foreach (var host in hosts)
         {
@@ -76,7 +76,7 @@ internal sealed class StoredWorld : IDisposable
         {
             await StopAsync(host);
             host.Disk?.OperationsLeft = int.MaxValue;
-            host.Disk?.Cut();
+            host.Disk?.LosePower();
         }
     }
 
@@ -86,20 +86,20 @@ internal sealed class StoredWorld : IDisposable
         host.Running = null;
     }
 
-    public async Task<LinesGroup[]> JoinAsync(IEnumerable<Host> hosts, GroupOptions options, bool saves = false)
+    public async Task<LinesGroup[]> JoinAsync(IEnumerable<Host> hosts, GroupOptions options, bool usesSnapshots = false)
     {
-        LinesGroup[] groups = [.. hosts.Select(host => host.Node.Groups.Join(Key, new Lines(saves), options))];
-        await MeetAsync();
+        LinesGroup[] groups = [.. hosts.Select(host => host.Node.Groups.Join(Key, new Lines(usesSnapshots), options))];
+        await DiscoverAllAsync();
         return groups;
     }
 
-    public Task CompleteAsync(params LinesGroup[] groups) =>
+    public Task UntilCompleteAsync(params LinesGroup[] groups) =>
         World.UntilAsync(() => groups.All(static g => g.When.RosterComplete().IsMet), 60, "the roster is complete");
 
     /// <summary>Asserts that all members have exactly these lines.</summary>
-    public async Task HasAsync(IEnumerable<string> lines, params LinesGroup[] groups)
+    public async Task AssertLinesAsync(IEnumerable<string> lines, params LinesGroup[] groups)
     {
-        await CompleteAsync(groups);
+        await UntilCompleteAsync(groups);
         foreach (var group in groups)
             Assert.Equal(string.Join('\n', lines), (await group.QueryAsync(default, Consistency.Strong)).Result);
     }
@@ -165,13 +165,13 @@ internal sealed class StoredWorld : IDisposable
 
 /// <summary>A state machine that records its commands, with optional snapshots.</summary>
 [WireName("lines")]
-internal sealed class Lines(bool saves) : IStateMachine<string, Unit, string>, ISnapshotable, IResettable
+internal sealed class Lines(bool usesSnapshots) : IStateMachine<string, Unit, string>, ISnapshotable, IResettable
 {
     private readonly List<string> _all = [];
 
     public UniqueId Signature { get; } = UniqueId.From("lines v1");
 
-    public IStateSync StateSync { get; } = saves ? new SnapshotSync(typeof(Lines)) { RetainedCommands = 5 } : new LogReplaySync(typeof(Lines));
+    public IStateSync StateSync { get; } = usesSnapshots ? new SnapshotSync(typeof(Lines)) { RetainedCommands = 5 } : new LogReplaySync(typeof(Lines));
 
     public void Apply(string command, in ApplyContext context) => _all.Add(command);
 

@@ -31,13 +31,13 @@ public sealed class AvailableScheduleTests
 
     [Theory]
     [InlineData(0), InlineData(2)]
-    public void An_observer_takes_back_what_its_leader_has_lost(int again)
+    public void An_observer_rolls_back_entries_that_its_leader_has_lost(int newWrites)
     {
-        LeadTwice(LeadershipPreference.Observer, again);
+        RestartLeaderAlone(LeadershipPreference.Observer, newWrites);
         _cluster.TimeOut("O");
         _cluster.Settle();
         Assert.True(_cluster["O"].Core.Online);
-        AssertAll([.. Enumerable.Range(0, again).Select(static i => $"y{i}")]);
+        AssertAll([.. Enumerable.Range(0, newWrites).Select(static i => $"y{i}")]);
         Assert.Single(_cluster["O"].Divergences);
     }
 
@@ -61,9 +61,9 @@ public sealed class AvailableScheduleTests
     }
 
     [Fact]
-    public void Who_stands_in_does_not_follow_a_leader_that_has_lost_everything()
+    public void A_stand_in_does_not_follow_a_leader_that_has_lost_its_log()
     {
-        LeadTwice(LeadershipPreference.StandIn, again: 0);
+        RestartLeaderAlone(LeadershipPreference.StandIn, newWrites: 0);
         var leader = _cluster.Converge();
         Assert.Equal("O", leader.Name);
         AssertAll("x0", "x1", "x2");
@@ -123,7 +123,7 @@ public sealed class AvailableScheduleTests
 
         _cluster.Execute(leader.Name, "after");
         _cluster.Settle();
-        AssertAll([.. leader.Commanded]);
+        AssertAll([.. leader.LoggedCommands]);
     }
 
     [Fact]
@@ -149,7 +149,7 @@ public sealed class AvailableScheduleTests
     }
 
     [Fact]
-    public void The_loser_is_longer()
+    public void A_longer_log_of_an_earlier_term_is_rolled_back()
     {
         Trio();
         _cluster.Isolate("A");
@@ -199,8 +199,8 @@ public sealed class AvailableScheduleTests
         Assert.True(_cluster.Leaders.Count() <= 1, _cluster.ToString());
         _cluster.Bond("A", "B");
         var last = _cluster.Converge();
-        AssertAll([.. last.Commanded]);
-        Assert.Equal(["x1", "x2"], last.Commanded.Take(2));
+        AssertAll([.. last.LoggedCommands]);
+        Assert.Equal(["x1", "x2"], last.LoggedCommands.Take(2));
     }
 
     [Fact]
@@ -227,7 +227,7 @@ public sealed class AvailableScheduleTests
     }
 
     [Fact]
-    public void A_restart_without_memory_can_lose_a_write_and_the_survivor_is_told()
+    public void A_restart_without_state_can_lose_a_write_and_the_rollback_is_reported()
     {
         _cluster.Start("A");
         _cluster.Start("B");
@@ -257,7 +257,7 @@ public sealed class AvailableScheduleTests
     }
 
     [Fact]
-    public void A_forgotten_vote_within_the_bootstrap_window()
+    public void A_restarted_member_does_not_vote_again_within_the_bootstrap_delay()
     {
         DoubleVote(isYoung: true);
         Assert.False(_cluster["C"].IsLeader);
@@ -267,7 +267,7 @@ public sealed class AvailableScheduleTests
     }
 
     [Fact]
-    public void After_the_window_two_foundings_become_one()
+    public void A_double_vote_after_the_bootstrap_delay_creates_two_lineages_that_merge()
     {
         DoubleVote(isYoung: false);
         Assert.True(_cluster["C"].IsLeader);
@@ -278,7 +278,7 @@ public sealed class AvailableScheduleTests
         _cluster.DeliverAll();
         _cluster.Uncut("A", "C");
         _cluster.Mesh();
-        AssertAll([.. _cluster.Converge().Commanded]);
+        AssertAll([.. _cluster.Converge().LoggedCommands]);
     }
 
     [Theory]
@@ -333,7 +333,7 @@ public sealed class AvailableScheduleTests
     }
 
     [Fact]
-    public void A_newcomer_gets_what_is_not_committed_yet()
+    public void A_joining_member_receives_uncommitted_entries()
     {
         Trio();
         _cluster.Cut("A", "B");
@@ -379,11 +379,11 @@ public sealed class AvailableScheduleTests
         // Entries of earlier terms are committed together with one of the leader's own.
         _cluster.Feed(leader.Name, "y");
         _cluster.Settle();
-        AssertAll([.. leader.Commanded]);
+        AssertAll([.. leader.LoggedCommands]);
     }
 
     [Fact]
-    public void A_premature_time_out_takes_nothing_acknowledged()
+    public void A_premature_timeout_loses_no_acknowledged_write()
     {
         PrematureTimeOut(_cluster, out var w);
         Assert.True(_cluster["D"].IsLeader);
@@ -396,7 +396,7 @@ public sealed class AvailableScheduleTests
 
     [Theory]
     [InlineData(0), InlineData(3)]
-    public void A_newcomer_never_outranks_an_established_group(int own)
+    public void A_joining_member_never_overrides_an_established_group(int own)
     {
         for (ulong seed = 1; seed <= 200; seed++)
         {
@@ -453,7 +453,7 @@ public sealed class AvailableScheduleTests
                 continue;
             }
 
-            Assert.Equal(["alone"], leader.Commanded);
+            Assert.Equal(["alone"], leader.LoggedCommands);
             AssertAll(cluster, "alone");
             Assert.Single(cluster["A"].Divergences);
             Assert.Single(cluster["B"].Divergences);
@@ -461,7 +461,7 @@ public sealed class AvailableScheduleTests
     }
 
     [Fact]
-    public void A_deposed_leader_in_a_partial_mesh_is_told()
+    public void A_deposed_leader_in_a_partial_mesh_steps_down()
     {
         foreach (var name in (string[])["A", "B", "C"])
             _cluster.Start(name);
@@ -529,7 +529,7 @@ public sealed class AvailableScheduleTests
     }
 
     [Fact]
-    public void Two_founded_pairs_meet()
+    public void Two_separately_bootstrapped_pairs_merge()
     {
         for (ulong seed = 1; seed <= 100; seed++)
         {
@@ -548,8 +548,8 @@ public sealed class AvailableScheduleTests
             cluster.Settle();
             cluster.Mesh();
             var leader = cluster.Converge();
-            AssertAll(cluster, [.. leader.Commanded]);
-            var won0 = leader.Commanded[0] == "a0";
+            AssertAll(cluster, [.. leader.LoggedCommands]);
+            var won0 = leader.LoggedCommands[0] == "a0";
             string[] losers = won0 ? ["n1", "f1"] : ["n0", "f0"];
             Assert.All(losers, l => Assert.Single(cluster[l].Divergences));
         }
@@ -600,7 +600,7 @@ public sealed class AvailableScheduleTests
 
     internal static void AssertAll(RaftCluster cluster, params string[] log)
     {
-        Assert.All(cluster.Nodes, n => Assert.Equal(log, n.Commanded));
+        Assert.All(cluster.Nodes, n => Assert.Equal(log, n.LoggedCommands));
         Assert.All(cluster.Nodes, n => Assert.Equal(log, n.Machine.State));
         Assert.All(cluster.Nodes, n => Assert.True(n.Core.Online, n.ToString()));
         Assert.All(cluster.Nodes, n => Assert.Null(n.Termination));
@@ -700,7 +700,7 @@ public sealed class AvailableScheduleTests
     private void Elect(string name) => Elect(_cluster, name);
 
     // The leader restarts without its state and elects itself before it reconnects to the only other member.
-    private void LeadTwice(LeadershipPreference other, int again)
+    private void RestartLeaderAlone(LeadershipPreference other, int newWrites)
     {
         foreach (var name in (string[])["A", "O"])
             _cluster.Start(name);
@@ -713,7 +713,7 @@ public sealed class AvailableScheduleTests
         _cluster.Crash("A");
         _cluster.Start("A");
         Elect("A");
-        for (var i = 0; i < again; i++)
+        for (var i = 0; i < newWrites; i++)
             _cluster.Execute("A", $"y{i}");
         _cluster.Mesh();
     }

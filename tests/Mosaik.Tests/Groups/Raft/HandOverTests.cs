@@ -32,7 +32,7 @@ public sealed class HandOverTests
 
     [Theory]
     [InlineData(0), InlineData(3)]
-    public void What_comes_meanwhile_is_not_appended(int voters)
+    public void Commands_submitted_during_a_transfer_are_not_appended(int voters)
     {
         Start(voters);
         Assert.True(HandOver());
@@ -45,7 +45,7 @@ public sealed class HandOverTests
 
     [Theory]
     [InlineData(0), InlineData(3)]
-    public void Others_hear_first_what_was_committed(int voters)
+    public void Followers_learn_the_committed_index_before_the_transfer(int voters)
     {
         Start(voters);
         ulong[] calls = [_cluster.Execute("B", "x1"), _cluster.Execute("C", "x2")];
@@ -75,7 +75,7 @@ public sealed class HandOverTests
         _cluster.DeliverAll();
         Assert.Equal(CommandFailure.Redirected, _cluster["C"].Commands[command].Failure);
         Assert.False(_cluster["C"].Core.HoldsCalls);
-        Assert.All(_cluster.Nodes, n => Assert.Empty(n.Commanded));
+        Assert.All(_cluster.Nodes, n => Assert.Empty(n.LoggedCommands));
     }
 
     [Fact]
@@ -110,12 +110,12 @@ public sealed class HandOverTests
         Assert.True(HandOver());
         _cluster.DeliverAll();
         Assert.Equal(["x1"], _cluster["C"].Machine.State);
-        _cluster.Pass("C", _cluster["C"].Settings.ForwardTimeout);
+        _cluster.Advance("C", _cluster["C"].Settings.ForwardTimeout);
         Assert.Equal(OfflineOutcome.Unknown, _cluster["C"].Commands[call].Failure?.Outcome);
     }
 
     [Fact]
-    public void Nobody_takes_over_who_does_not_want_to()
+    public void An_observer_does_not_accept_leadership()
     {
         Start(0);
         _cluster["B"].Machine.Preference = _cluster["C"].Machine.Preference = LeadershipPreference.Observer;
@@ -125,7 +125,7 @@ public sealed class HandOverTests
     }
 
     [Fact]
-    public void Alone_there_is_nobody_to_wait_for()
+    public void A_sole_member_does_not_start_a_transfer()
     {
         _cluster.Start("A");
         AvailableScheduleTests.Elect(_cluster, "A");

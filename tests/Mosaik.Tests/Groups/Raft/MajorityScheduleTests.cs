@@ -29,18 +29,18 @@ public sealed class MajorityScheduleTests
         _cluster.TimeOut("B");
         Assert.Equal(RaftRole.Candidate, _cluster["B"].Core.Role);
         var z = _cluster.Execute("B", "z");
-        Assert.Equal(new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.Candidate), Ended("B", z));
+        Assert.Equal(new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.Candidate), FailureOf("B", z));
         Assert.Contains(_cluster["B"].Events, e => e is RaftEvent.NoQuorum { Present: 1, Needed: 2 });
     }
 
     [Fact]
-    public void One_founding_after_discovery()
+    public void The_group_bootstraps_once_after_discovery()
     {
         Start(3, "n0", "n1", "n2");
         foreach (var name in (string[])["n0", "n1", "n2"])
         {
             _cluster.TimeOut(name);
-            Assert.Equal(new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader), Ended(name, _cluster.Execute(name, "x")));
+            Assert.Equal(new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.NoLeader), FailureOf(name, _cluster.Execute(name, "x")));
         }
 
         _cluster.Mesh();
@@ -53,14 +53,14 @@ public sealed class MajorityScheduleTests
     }
 
     [Fact]
-    public void An_observer_leads_where_no_other_voter_has_what_is_committed()
+    public void An_observer_leads_if_no_other_voter_has_the_committed_entries()
     {
-        Found(3, "A", "B", "C");
+        Bootstrap(3, "A", "B", "C");
         _cluster["C"].Machine.Preference = LeadershipPreference.Observer;
         _cluster.Isolate("B");
         var x = _cluster.Execute("A", "x");
         _cluster.Settle();
-        Assert.Null(Ended("A", x));
+        Assert.Null(FailureOf("A", x));
         _cluster.Crash("A");
         _cluster.Mesh();
         Assert.Equal("C", _cluster.Converge().Name);
@@ -68,9 +68,9 @@ public sealed class MajorityScheduleTests
     }
 
     [Fact]
-    public void A_voter_without_memory_leaves_the_terms_alone_once_it_has_heard_of_a_log()
+    public void An_empty_voter_stops_campaigning_once_it_learns_of_an_existing_log()
     {
-        Found(3, "A", "B", "C");
+        Bootstrap(3, "A", "B", "C");
         _cluster.Execute("A", "x");
         _cluster.Settle();
         _cluster.Crash("C");
@@ -82,30 +82,30 @@ public sealed class MajorityScheduleTests
         _cluster.TimeOut("C");
         Assert.Equal(RaftRole.Candidate, again.Role); // C has seen no log yet, so it tries to bootstrap
         _cluster.TimeOut("B");
-        while (_cluster.Loaded.Contains(("B", "C")))
+        while (_cluster.PendingLinks.Contains(("B", "C")))
             _cluster.Deliver("B", "C", 1);
         var heard = again.Term;
         _cluster.TimeOut("C");
         Assert.Equal((RaftRole.Follower, heard), (again.Role, again.Term));
         _cluster.Mesh();
         _cluster.Converge();
-        Assert.All(_cluster.Nodes, n => Assert.Contains("x", n.Commanded));
+        Assert.All(_cluster.Nodes, n => Assert.Contains("x", n.LoggedCommands));
     }
 
     [Theory]
     [InlineData(1, 1), InlineData(3, 3)]
     public void Partition_and_heal(int byA, int byB)
     {
-        Found(3, "A", "B", "C");
+        Bootstrap(3, "A", "B", "C");
         _cluster.Execute("A", "x1");
         _cluster.Settle();
         _cluster.Isolate("A");
         ulong[] lost = [.. Enumerable.Range(2, byA).Select(i => _cluster.Execute("A", $"A{i}"))];
         Assert.True(_cluster["A"].Core.Online);
-        _cluster.Pass("A", TimeSpan.FromSeconds(2));
+        _cluster.Advance("A", TimeSpan.FromSeconds(2));
         Assert.False(_cluster["A"].IsLeader);
         Assert.False(_cluster["A"].Core.Online);
-        Assert.All(lost, t => Assert.Equal(new CommandFailure(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), Ended("A", t)));
+        Assert.All(lost, t => Assert.Equal(new CommandFailure(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), FailureOf("A", t)));
         Elect("B");
         string[] kept = [.. Enumerable.Range(2, byB).Select(i => $"B{i}")];
         foreach (var command in kept)
@@ -154,7 +154,7 @@ public sealed class MajorityScheduleTests
     public void A_minority_of_nine_commits_nothing()
     {
         string[] names = [.. Enumerable.Range(0, 9).Select(i => $"n{i}")];
-        Found(9, names);
+        Bootstrap(9, names);
         var w1 = _cluster.Execute("n0", "w1");
         foreach (var holder in (string[])["n1", "n2"])
         {
@@ -168,18 +168,18 @@ public sealed class MajorityScheduleTests
         Elect("n3");
         var z = _cluster.Execute("n3", "z");
         _cluster.Settle();
-        Assert.Null(Ended("n3", z));
+        Assert.Null(FailureOf("n3", z));
         AssertAll("z");
     }
 
     [Fact]
     public void A_restarted_voter_does_not_count_and_the_write_survives()
     {
-        Found(3, "A", "B", "C");
+        Bootstrap(3, "A", "B", "C");
         _cluster.Cut("A", "C");
         var w1 = _cluster.Execute("A", "w1");
         _cluster.DeliverAll();
-        Assert.Null(Ended("A", w1));
+        Assert.Null(FailureOf("A", w1));
         var old = _cluster["B"].Member;
         _cluster.Restart("B");
         _cluster.Isolate("A");
@@ -192,7 +192,7 @@ public sealed class MajorityScheduleTests
         }
 
         Assert.Contains(_cluster["C"].Events, e => e is RaftEvent.NoQuorum);
-        _cluster.Pass("A", TimeSpan.FromSeconds(2));
+        _cluster.Advance("A", TimeSpan.FromSeconds(2));
         Assert.False(_cluster["A"].IsLeader);
 
         _cluster.Mesh();
@@ -205,13 +205,13 @@ public sealed class MajorityScheduleTests
     }
 
     [Fact]
-    public void A_forgotten_vote_does_not_count()
+    public void A_second_vote_of_a_restarted_voter_does_not_count()
     {
-        Found(3, "C", "A", "B");
+        Bootstrap(3, "C", "A", "B");
         _cluster.Cut("A", "C");
         _cluster.Cut("B", "C");
-        _cluster.Pass("C", TimeSpan.FromSeconds(2));
-        Forget("B");
+        _cluster.Advance("C", TimeSpan.FromSeconds(2));
+        ExpireLeader("B");
         Elect("A");
         var term = _cluster["A"].Core.Term;
         _cluster.Restart("B");
@@ -244,11 +244,11 @@ public sealed class MajorityScheduleTests
     [Fact]
     public void No_success_for_a_lost_command()
     {
-        Found(3, "A", "B", "C");
+        Bootstrap(3, "A", "B", "C");
         _cluster.Cut("A", "B");
         _cluster.Cut("A", "C");
         var mine = _cluster.Execute("A", "mine");
-        Forget("C");
+        ExpireLeader("C");
         _cluster.TimeOut("B");
         _cluster.DeliverAll();
         Assert.True(_cluster["B"].IsLeader);
@@ -257,15 +257,15 @@ public sealed class MajorityScheduleTests
         _cluster.Uncut("A", "B");
         _cluster.Uncut("A", "C");
         _cluster.Converge();
-        Assert.Equal(new CommandFailure(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), Ended("A", mine));
+        Assert.Equal(new CommandFailure(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), FailureOf("A", mine));
         AssertAll("other");
         Assert.All(_cluster.Nodes, n => Assert.Empty(n.Divergences));
     }
 
     [Fact]
-    public void A_learner_gets_what_is_not_committed_yet()
+    public void A_learner_receives_uncommitted_entries()
     {
-        Found(3, "A", "B", "C");
+        Bootstrap(3, "A", "B", "C");
         _cluster.Execute("A", "w1");
         _cluster.Settle();
         _cluster.Cut("A", "B");
@@ -275,7 +275,7 @@ public sealed class MajorityScheduleTests
         _cluster.Mesh();
         _cluster.DeliverAll();
         Assert.True(_cluster["D"].Core.Online, _cluster.ToString());
-        Assert.Equal(["w1", "w2"], _cluster["D"].Commanded);
+        Assert.Equal(["w1", "w2"], _cluster["D"].LoggedCommands);
         Assert.Equal(["w1"], _cluster["D"].Machine.State);
         _cluster.Uncut("A", "B");
         _cluster.Uncut("A", "C");
@@ -287,7 +287,7 @@ public sealed class MajorityScheduleTests
     [Fact]
     public void One_clean_crash_in_a_full_mesh()
     {
-        Found(6, "O", "A", "B", "C", "D", "E");
+        Bootstrap(6, "O", "A", "B", "C", "D", "E");
         _cluster.Feed("O", "x");
         _cluster.Deliver("O", "A");
         _cluster.Deliver("O", "D");
@@ -310,16 +310,16 @@ public sealed class MajorityScheduleTests
 
     [Theory]
     [InlineData(true), InlineData(false)]
-    public void Who_hears_the_leader_does_not_depose_it(bool isSticky)
+    public void A_voter_with_a_live_leader_ignores_vote_requests(bool isSticky)
     {
-        Found(5, "L", "B", "C", "D", "E");
+        Bootstrap(5, "L", "B", "C", "D", "E");
         var w = _cluster.Execute("L", "w");
         _cluster.Deliver("L", "B");
         _cluster.Deliver("B", "L");
         if (!isSticky)
         {
-            Forget("C");
-            Forget("E");
+            ExpireLeader("C");
+            ExpireLeader("E");
         }
 
         _cluster.TimeOut("D");
@@ -335,13 +335,13 @@ public sealed class MajorityScheduleTests
         var last = _cluster.Converge();
         _cluster.Feed(last.Name, "end");
         _cluster.Settle();
-        AssertAll([.. last.Commanded]);
+        AssertAll([.. last.LoggedCommands]);
         if (!isSticky)
-            Assert.Equal(OfflineOutcome.Unknown, Ended("L", w)?.Outcome);
-        Assert.Contains(isSticky ? "w" : "other", last.Commanded);
+            Assert.Equal(OfflineOutcome.Unknown, FailureOf("L", w)?.Outcome);
+        Assert.Contains(isSticky ? "w" : "other", last.LoggedCommands);
     }
 
-    private CommandFailure? Ended(string name, ulong token)
+    private CommandFailure? FailureOf(string name, ulong token)
     {
         Assert.True(_cluster[name].Commands.TryGetValue(token, out var done), $"{token} on {_cluster[name]}");
         return done.Failure;
@@ -353,9 +353,9 @@ public sealed class MajorityScheduleTests
             _cluster.Start(name, s => s with { Voters = voters });
     }
 
-    private void Found(int voters, params string[] names) => Found(_cluster, voters, names);
+    private void Bootstrap(int voters, params string[] names) => Bootstrap(_cluster, voters, names);
 
-    internal static void Found(RaftCluster cluster, int voters, params string[] names)
+    internal static void Bootstrap(RaftCluster cluster, int voters, params string[] names)
     {
         foreach (var name in names)
             cluster.Start(name, s => s with { Voters = voters });
@@ -365,7 +365,7 @@ public sealed class MajorityScheduleTests
     }
 
     // Advances a node's clock until it no longer considers its leader alive, and may vote for another.
-    private void Forget(string name) => _cluster[name].Now += TimeSpan.FromSeconds(2);
+    private void ExpireLeader(string name) => _cluster[name].Now += TimeSpan.FromSeconds(2);
 
     private void Elect(string name) => AvailableScheduleTests.Elect(_cluster, name);
 

@@ -16,21 +16,21 @@ public sealed class PlainMemberTests
 
     [Theory]
     [InlineData(1), InlineData(100), InlineData(1_000_000)]
-    public void It_gets_all_that_it_asks_for(int answerBytes)
+    public void A_Rust_follower_receives_the_whole_requested_range(int answerBytes)
     {
         // With two sources, the remainder of a short response would overlap the range requested from the other source.
         var commands = Start(answerBytes, 95);
         Join("A", "B");
         Pump();
-        Assert.Equal(commands, Held());
+        Assert.Equal(commands, RustCommands());
         Assert.False(_rust.IsCatchingUp);
         _cluster.Feed("A", "after");
         Pump();
-        Assert.Equal([.. commands, "after"], Held());
+        Assert.Equal([.. commands, "after"], RustCommands());
     }
 
     [Fact]
-    public void It_is_offered_no_more_than_fits_into_one_answer()
+    public void A_Rust_follower_is_offered_no_more_than_fits_in_one_response()
     {
         Start(answerBytes: 100, 40);
         Join("A");
@@ -42,56 +42,56 @@ public sealed class PlainMemberTests
     }
 
     [Fact]
-    public void One_that_lacks_only_the_end_is_offered_everything_after_a_while()
+    public void A_Rust_follower_that_lacks_only_the_tail_is_eventually_offered_the_whole_log()
     {
         var commands = Start(answerBytes: 100, 40);
         _rust.Log.AddRange(_cluster["A"].Log.GetRange(LogRange.Of(1, 30)));
         Join("A");
         Pump();
         Assert.Empty(_rust.Asked);
-        _cluster.Pass("A", TimeSpan.FromSeconds(1));
+        _cluster.Advance("A", TimeSpan.FromSeconds(1));
         Pump();
-        Assert.Equal(commands, Held());
+        Assert.Equal(commands, RustCommands());
     }
 
     [Fact]
-    public void It_waits_for_what_was_offered_and_cannot_be_served_at_once()
+    public void A_request_for_an_offered_range_is_deferred_until_it_can_be_served()
     {
         // B leads; its follower A is the only one that answers.
         var commands = Start(answerBytes: 1_000_000, 8, leader: "B");
         Join("A", "B");
-        Hand("B");
-        Ask("A");
-        Hand("A");
+        DeliverToRust("B");
+        DeliverFromRust("A");
+        DeliverToRust("A");
         Assert.Equal([("A", LogRange.Of(1, 8))], _rust.Asked);
         _cluster.Authorize("A", false);
-        Ask("A");
-        _cluster.Pass("A", TimeSpan.FromSeconds(1));
-        Assert.False(Hand("A"));
+        DeliverFromRust("A");
+        _cluster.Advance("A", TimeSpan.FromSeconds(1));
+        Assert.False(DeliverToRust("A"));
         _cluster.Authorize("A", true);
-        _cluster.Pass("A", TimeSpan.FromSeconds(1));
-        Hand("A");
-        Assert.Equal(commands, Held());
+        _cluster.Advance("A", TimeSpan.FromSeconds(1));
+        DeliverToRust("A");
+        Assert.Equal(commands, RustCommands());
         Assert.False(_rust.IsCatchingUp);
     }
 
     [Fact]
-    public void A_slow_one_misses_no_entry()
+    public void A_slow_Rust_follower_misses_no_entry()
     {
         var commands = Start(answerBytes: 1_000_000, 5);
         _cluster.SkipsEntries = (_, _) => true;
         Join("A");
-        Hand("A");
+        DeliverToRust("A");
         string[] later = [.. Enumerable.Range(0, 20).Select(i => $"later{i}")];
         foreach (var command in later)
             _cluster.Feed("A", command);
         Pump();
-        Assert.Equal([.. commands, .. later], Held());
+        Assert.Equal([.. commands, .. later], RustCommands());
     }
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void What_the_last_leader_left_open_is_committed_without_a_command(bool isRival)
+    public void Entries_of_the_previous_leader_are_committed_without_a_new_command(bool isRival)
     {
         var commands = Start(answerBytes: 1_000_000, 3);
         _cluster.Start("C");
@@ -103,7 +103,7 @@ public sealed class PlainMemberTests
         _cluster.Feed("A", "open");
         _cluster.Deliver("A", "B");
         _cluster.Deliver("A", "C");
-        Hand("A");
+        DeliverToRust("A");
         _rust.Outbox.Clear();
         _cluster.Crash("A");
         Assert.Equal(3UL, _rust.Committed);
@@ -113,11 +113,11 @@ public sealed class PlainMemberTests
         Assert.True(_cluster["C"].IsLeader, _cluster.ToString());
         Assert.Equal(4UL, _cluster["C"].Core.Committed.Index.Value);
         Assert.Equal(4UL, _rust.Committed);
-        Assert.Equal([.. commands, "open"], Held());
+        Assert.Equal([.. commands, "open"], RustCommands());
     }
 
     [Fact]
-    public void Equal_positions_of_plain_leaders_prove_nothing()
+    public void Equal_positions_of_plain_leaders_do_not_imply_equal_entries()
     {
         foreach (var name in (string[])["O", "P", "Q", "X"])
             _cluster.Start(name, isPlain: name != "X");
@@ -144,16 +144,16 @@ public sealed class PlainMemberTests
         _cluster.Bond("P", "X");
         _cluster.Settle();
         AvailableScheduleTests.AssertAll(_cluster, "shared", "of P");
-        var told = Assert.Single(_cluster["X"].Divergences);
-        Assert.Equal("of Q", JournalMachine.Decode(Assert.Single(told.Lost).Bytes.Span));
+        var divergence = Assert.Single(_cluster["X"].Divergences);
+        Assert.Equal("of Q", JournalMachine.Decode(Assert.Single(divergence.Lost).Bytes.Span));
     }
 
     [Fact]
-    public void A_log_of_large_entries_is_taken_in_small_answers()
+    public void A_log_of_large_entries_is_fetched_in_small_responses()
     {
         const int AnswerBytes = 2000;
         var commands = LargeLog(AnswerBytes);
-        var sizes = new Sizes();
+        var sizes = new ResponseSizes();
         _cluster.Observer = sizes;
         _cluster.Bond("P", "X");
         _cluster.Settle();
@@ -163,7 +163,7 @@ public sealed class PlainMemberTests
     }
 
     [Fact]
-    public void A_member_that_does_not_catch_up_leaves_a_plain_leader_alone()
+    public void A_failed_catch_up_from_a_plain_leader_backs_off_the_election()
     {
         var commands = LargeLog(answerBytes: 2000);
         var member = _cluster["X"];
@@ -174,9 +174,9 @@ public sealed class PlainMemberTests
             _cluster.Deliver("P", "X");
             Assert.True(member.Core.IsCatchingUp);
             _cluster.Unbond("P", "X");
-            var patience = member.Core.ElectionDeadline - member.Now;
-            Assert.True(patience >= before + (member.Settings.ElectionTimeout * 3), $"{patience} after {before}");
-            before = patience;
+            var timeout = member.Core.ElectionDeadline - member.Now;
+            Assert.True(timeout >= before + (member.Settings.ElectionTimeout * 3), $"{timeout} after {before}");
+            before = timeout;
         }
 
         _cluster.Bond("P", "X");
@@ -224,9 +224,9 @@ public sealed class PlainMemberTests
         }
     }
 
-    private string[] Held() => [.. _rust.Log.Select(e => JournalMachine.Decode(e.Bytes.Span))];
+    private string[] RustCommands() => [.. _rust.Log.Select(e => JournalMachine.Decode(e.Bytes.Span))];
 
-    private bool Hand(params string[] others)
+    private bool DeliverToRust(params string[] others)
     {
         var isAny = false;
         foreach (var other in others)
@@ -242,7 +242,7 @@ public sealed class PlainMemberTests
     }
 
     // Delivers the Rust follower's messages to one peer and drops the others.
-    private void Ask(string other)
+    private void DeliverFromRust(string other)
     {
         while (_rust.Outbox.TryDequeue(out var next))
         {
@@ -260,7 +260,7 @@ public sealed class PlainMemberTests
         var isAny = true;
         while (isAny)
         {
-            isAny = Hand(others);
+            isAny = DeliverToRust(others);
             while (_rust.Outbox.TryDequeue(out var next))
             {
                 if (!others.Contains(next.To))
@@ -275,7 +275,7 @@ public sealed class PlainMemberTests
     }
 
     /// <summary>Measures the fetch responses of plain members.</summary>
-    private sealed class Sizes : IClusterObserver
+    private sealed class ResponseSizes : IClusterObserver
     {
         public int Greatest { get; private set; }
 

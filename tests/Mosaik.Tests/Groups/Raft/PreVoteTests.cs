@@ -70,7 +70,7 @@ public sealed class PreVoteTests
         Start(voters);
         CrashLeader(ahead);
         ReportClosedPort("C");
-        _cluster.Pass("C", Moment);
+        _cluster.Advance("C", Moment);
         _cluster.DeliverAll();
         Assert.Empty(_cluster.Leaders);
         ReportClosedPort("B");

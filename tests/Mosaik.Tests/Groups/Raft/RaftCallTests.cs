@@ -44,7 +44,7 @@ public sealed class RaftCallTests
     }
 
     [Fact]
-    public void A_call_that_no_message_takes_is_refused_where_it_would_have_to_be_sent()
+    public void A_call_that_is_too_large_to_forward_is_rejected_only_on_a_follower()
     {
         foreach (var name in (string[])["A", "B"])
             _cluster.Start(name, s => s with { MaxForwardBytes = 10 });
@@ -61,7 +61,7 @@ public sealed class RaftCallTests
     }
 
     [Fact]
-    public void The_size_of_a_forwarded_call_is_known_before()
+    public void SizeOf_predicts_the_size_of_a_forwarded_command()
     {
         foreach (var length in (int[])[0, 1, 127, 128, 16_383, 16_384, 2_097_151, 2_097_152])
         {
@@ -74,7 +74,7 @@ public sealed class RaftCallTests
     }
 
     [Fact]
-    public void Calls_of_one_turn_travel_in_one_message()
+    public void Calls_of_one_turn_are_sent_in_one_message()
     {
         Pair();
         var leader = _cluster["A"];
@@ -113,19 +113,19 @@ public sealed class RaftCallTests
     }
 
     [Fact]
-    public void Refusals()
+    public void Rejected_calls_report_their_reason()
     {
         _cluster.Start("A");
-        Assert.Equal(OfflineReason.NoLeader, End("A", _cluster.Execute("A", "x")).Failure?.Reason);
+        Assert.Equal(OfflineReason.NoLeader, CompletionOf("A", _cluster.Execute("A", "x")).Failure?.Reason);
         _cluster.Start("B");
         _cluster.Bond("A", "B");
         _cluster.TimeOut("A");
         Assert.Equal(RaftRole.Candidate, _cluster["A"].Core.Role);
-        Assert.Equal(OfflineReason.Candidate, End("A", _cluster.Execute("A", "x")).Failure?.Reason);
+        Assert.Equal(OfflineReason.Candidate, CompletionOf("A", _cluster.Execute("A", "x")).Failure?.Reason);
         Assert.Equal(QueryOutcome.Offline, _cluster["A"].Queries[_cluster.Query("A", isStrong: true)].Outcome);
         Assert.Equal("", _cluster.AnswerTo("A", _cluster.Query("A", isStrong: false)));
         _cluster.Step(_cluster["A"], "tickets", n => n.Core.SetAuthorized(false, n.Now, n.Effects));
-        var done = End("A", _cluster.Execute("A", "x"));
+        var done = CompletionOf("A", _cluster.Execute("A", "x"));
         Assert.Equal(new CommandFailure(OfflineOutcome.NotSubmitted, OfflineReason.Unauthorized), done.Failure);
     }
 
@@ -151,17 +151,17 @@ public sealed class RaftCallTests
         _cluster.Cut("A", "B");
         var command = _cluster.Execute("B", "x");
         var query = _cluster.Query("B", isStrong: true);
-        _cluster.Pass("B", TimeSpan.FromSeconds(2) - TimeSpan.FromTicks(1));
+        _cluster.Advance("B", TimeSpan.FromSeconds(2) - TimeSpan.FromTicks(1));
         Assert.Empty(_cluster["B"].Commands);
         _cluster["B"].Now += TimeSpan.FromTicks(1);
         _cluster.Step(_cluster["B"], "timer", n => n.Core.Advance(n.Now, n.Effects));
-        Assert.Equal(new CommandFailure(OfflineOutcome.Unknown, OfflineReason.ForwardTimeout), End("B", command).Failure);
+        Assert.Equal(new CommandFailure(OfflineOutcome.Unknown, OfflineReason.ForwardTimeout), CompletionOf("B", command).Failure);
         Assert.Equal(QueryOutcome.Offline, _cluster["B"].Queries[query].Outcome);
     }
 
     [Theory]
     [InlineData(false, 602), InlineData(true, 2)]
-    public void What_moves_puts_a_call_off_but_not_for_ever_and_not_on_another_bond(bool isBondNew, int seconds)
+    public void Transfer_progress_extends_a_timeout_up_to_a_limit_and_only_on_the_same_bond(bool isBondNew, int seconds)
     {
         Pair();
         var (command, follower) = (_cluster.Execute("B", "x"), _cluster["B"]);
@@ -175,14 +175,14 @@ public sealed class RaftCallTests
         while (!follower.Commands.ContainsKey(command))
         {
             _cluster.Step(follower, "a long message", n => n.Core.OnTransferProgress(_cluster["A"].Peer, n.Now, n.Effects));
-            _cluster.Pass("B", TimeSpan.FromSeconds(1));
+            _cluster.Advance("B", TimeSpan.FromSeconds(1));
         }
 
         Assert.Equal((seconds, OfflineReason.ForwardTimeout), ((follower.Now - start).TotalSeconds, follower.Commands[command].Failure?.Reason));
     }
 
     [Fact]
-    public void Answers_to_later_calls_do_not_put_off_a_query_that_has_got_none()
+    public void Responses_to_later_calls_do_not_extend_the_timeout_of_a_query()
     {
         Pair();
         var query = _cluster.Query("B", isStrong: true, isUnknown: true);
@@ -190,14 +190,14 @@ public sealed class RaftCallTests
         {
             _cluster.Execute("B", $"c{i}");
             _cluster.Settle();
-            _cluster.Pass("B", TimeSpan.FromSeconds(1));
+            _cluster.Advance("B", TimeSpan.FromSeconds(1));
         }
 
         Assert.Equal(QueryOutcome.Offline, _cluster["B"].Queries[query].Outcome);
     }
 
     [Fact]
-    public void A_new_election_fails_what_waits()
+    public void A_new_election_fails_pending_calls()
     {
         Pair();
         _cluster.Cut("A", "B");
@@ -208,7 +208,7 @@ public sealed class RaftCallTests
             n.Now = n.Core.ElectionDeadline;
             n.Core.Advance(n.Now, n.Effects);
         });
-        Assert.Equal(new CommandFailure(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), End("B", command).Failure);
+        Assert.Equal(new CommandFailure(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), CompletionOf("B", command).Failure);
         Assert.Equal(QueryOutcome.Offline, _cluster["B"].Queries[query].Outcome);
         Assert.Null(_cluster["B"].Core.Leader);
     }
@@ -230,9 +230,9 @@ public sealed class RaftCallTests
     }
 
     [Fact]
-    public void Reads_of_majority_wait_for_a_round_that_begins_after_them()
+    public void Majority_reads_wait_for_a_round_that_starts_after_them()
     {
-        MajorityScheduleTests.Found(_cluster, 3, "A", "B", "C");
+        MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
         _cluster.Heartbeat("A");
         var first = _cluster.Query("A", isStrong: true);
 
@@ -250,13 +250,13 @@ public sealed class RaftCallTests
     }
 
     [Fact]
-    public void Reads_of_a_cut_off_leader_of_majority_are_not_answered()
+    public void An_isolated_Majority_leader_answers_no_reads()
     {
-        MajorityScheduleTests.Found(_cluster, 3, "A", "B", "C");
+        MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
         _cluster.Cut("A", "B");
         _cluster.Cut("A", "C");
         var read = _cluster.Query("A", isStrong: true);
-        _cluster.Pass("A", TimeSpan.FromSeconds(3));
+        _cluster.Advance("A", TimeSpan.FromSeconds(3));
         Assert.Equal(QueryOutcome.Offline, _cluster["A"].Queries[read].Outcome);
         Assert.False(_cluster["A"].Core.Online);
     }
@@ -268,11 +268,11 @@ public sealed class RaftCallTests
         _cluster.Feed("B", "malformed");
         _cluster.Deliver("B", "A");
         Assert.Equal((_cluster["B"].Peer, Mosaik.Networking.CloseCode.ProtocolViolation), Assert.Single(_cluster["A"].Closes));
-        Assert.Empty(_cluster["A"].Commanded);
+        Assert.Empty(_cluster["A"].LoggedCommands);
     }
 
     [Fact]
-    public void An_acknowledged_call_is_not_judged_by_a_history_that_goes()
+    public void An_acknowledged_call_is_not_checked_against_entries_awaiting_rollback()
     {
         foreach (var name in (string[])["A", "B", "C"])
             _cluster.Start(name, s => s with { ReplayBatchSize = 1 });
@@ -293,12 +293,12 @@ public sealed class RaftCallTests
         var mine = _cluster.Execute("A", "mine");
         _cluster.DeliverAll();
         _cluster.Settle();
-        Assert.Equal(["x1", "b1", "mine"], _cluster["A"].Commanded);
+        Assert.Equal(["x1", "b1", "mine"], _cluster["A"].LoggedCommands);
         Assert.True(_cluster["A"].Commands[mine].IsDone);
     }
 
     [Fact]
-    public void An_acknowledgement_that_does_not_fit_its_call_closes_the_bond()
+    public void An_acknowledgement_with_an_unknown_request_id_is_ignored()
     {
         Pair();
         _cluster.Feed("B", "x", "y");
@@ -321,7 +321,7 @@ public sealed class RaftCallTests
         return message;
     }
 
-    private CommandCompletion End(string name, ulong token)
+    private CommandCompletion CompletionOf(string name, ulong token)
     {
         Assert.True(_cluster[name].Commands.TryGetValue(token, out var done), $"{token} on {_cluster[name]}");
         return done;

@@ -13,7 +13,7 @@ public sealed class RaftCatchUpTests
 
     [Theory]
     [InlineData(1), InlineData(7), InlineData(20), InlineData(100), InlineData(1000)]
-    public void A_newcomer_gets_everything(int batch)
+    public void A_joining_member_fetches_the_whole_log(int batch)
     {
         string[] commands = [.. Enumerable.Range(0, 200).Select(i => $"c{i}")];
         foreach (var name in (string[])["A", "B", "C"])
@@ -35,7 +35,7 @@ public sealed class RaftCatchUpTests
     }
 
     [Fact]
-    public void Entries_of_a_later_term_than_the_leaders_are_not_taken()
+    public void Fetched_entries_with_a_higher_term_than_the_leader_are_rejected()
     {
         string[] shared = [.. Enumerable.Range(0, 10).Select(i => $"x{i}")];
         foreach (var name in (string[])["A", "B", "C"])
@@ -51,19 +51,19 @@ public sealed class RaftCatchUpTests
         _cluster.Settle();
 
         // D follows A, but C follows the later leader B and has committed entries that conflict with A's log.
-        var newcomer = _cluster.Start("D", s => s with { ReplayBatchSize = 4 });
+        var joiner = _cluster.Start("D", s => s with { ReplayBatchSize = 4 });
         _cluster.Bond("D", "A");
         _cluster.Bond("D", "C");
         var late = new List<Term>();
-        _cluster.Trace = _ => late.AddRange(newcomer.Log.Last.Term > Term.One ? [newcomer.Log.Last.Term] : []);
+        _cluster.Trace = _ => late.AddRange(joiner.Log.Last.Term > Term.One ? [joiner.Log.Last.Term] : []);
         _cluster.DeliverAll();
-        Assert.Equal([.. shared, "a1", "a2", "a3"], newcomer.Commanded);
-        Assert.True(newcomer.Core.Online);
+        Assert.Equal([.. shared, "a1", "a2", "a3"], joiner.LoggedCommands);
+        Assert.True(joiner.Core.Online);
         Assert.Empty(late);
     }
 
     [Fact]
-    public void Entries_that_arrive_meanwhile_follow()
+    public void Entries_that_arrive_during_catch_up_are_appended_afterwards()
     {
         Pair("x1", "x2");
         _cluster.Start("D");
@@ -80,7 +80,7 @@ public sealed class RaftCatchUpTests
     }
 
     [Fact]
-    public void A_hole_moves_the_target()
+    public void A_gap_in_the_buffered_entries_extends_the_catch_up()
     {
         Pair("x1", "x2");
         _cluster.Start("D");
@@ -90,12 +90,12 @@ public sealed class RaftCatchUpTests
         _cluster.Drop("A", "D");
         _cluster.Feed("A", "x4");
         _cluster.DeliverAll();
-        _cluster.Pass("D", TimeSpan.Zero);
+        _cluster.Advance("D", TimeSpan.Zero);
         _cluster.Settle();
         if (_cluster["D"].Core.IsCatchingUp)
-            _cluster.Pass("D", TimeSpan.FromSeconds(1));
+            _cluster.Advance("D", TimeSpan.FromSeconds(1));
         _cluster.Settle();
-        Assert.Equal(["x1", "x2", "x3", "x4"], _cluster["D"].Commanded);
+        Assert.Equal(["x1", "x2", "x3", "x4"], _cluster["D"].LoggedCommands);
         Assert.Empty(_cluster["D"].Closes);
     }
 
@@ -113,7 +113,7 @@ public sealed class RaftCatchUpTests
     }
 
     [Fact]
-    public void More_than_the_buffer_holds_is_fetched()
+    public void Entries_that_overflow_the_buffer_are_fetched()
     {
         Pair("x1", "x2");
         _cluster.Start("D", s => s with { MaxBufferedBytes = 40 });
@@ -124,12 +124,12 @@ public sealed class RaftCatchUpTests
         _cluster.Feed("A", new string('y', 100));
         _cluster.DeliverAll();
         _cluster.Settle();
-        Assert.Equal(_cluster["A"].Commanded, _cluster["D"].Commanded);
+        Assert.Equal(_cluster["A"].LoggedCommands, _cluster["D"].LoggedCommands);
         Assert.True(_cluster["D"].Core.Online);
     }
 
     [Fact]
-    public void Entries_larger_than_an_answer_pass_one_by_one()
+    public void Entries_above_the_response_limit_are_fetched_one_by_one()
     {
         Pair("x1");
         _cluster.ChecksState = false;
@@ -160,15 +160,15 @@ public sealed class RaftCatchUpTests
         {
             _cluster.Heartbeat("A");
             _cluster.DeliverAll();
-            _cluster.Pass("D", TimeSpan.FromMilliseconds(500));
+            _cluster.Advance("D", TimeSpan.FromMilliseconds(500));
             _cluster.DeliverAll();
         }
 
-        Assert.Equal(commands, _cluster["D"].Commanded);
+        Assert.Equal(commands, _cluster["D"].LoggedCommands);
     }
 
     [Fact]
-    public void A_catch_up_ends_with_its_leader()
+    public void A_catch_up_is_aborted_when_its_leader_crashes()
     {
         Pair("x1", "x2");
         _cluster.Start("D");
@@ -184,7 +184,7 @@ public sealed class RaftCatchUpTests
     }
 
     [Fact]
-    public void Bulk_data_of_another_history_is_found_out()
+    public void Fetched_entries_of_another_lineage_are_rejected()
     {
         // B has bootstrapped separately, so it serves a log that differs from the leader's.
         foreach (var name in (string[])["A", "B"])
@@ -209,13 +209,13 @@ public sealed class RaftCatchUpTests
         }
 
         Assert.False(_cluster["D"].Core.IsCatchingUp);
-        Assert.Equal(right, _cluster["D"].Commanded.Take(40));
-        Assert.DoesNotContain(_cluster["D"].Commanded, c => c.StartsWith("wrong", StringComparison.Ordinal));
+        Assert.Equal(right, _cluster["D"].LoggedCommands.Take(40));
+        Assert.DoesNotContain(_cluster["D"].LoggedCommands, c => c.StartsWith("wrong", StringComparison.Ordinal));
     }
 
     [Theory]
     [InlineData(0), InlineData(9)]
-    public void Bulk_data_that_does_not_fit_the_leaders_is_found_out(int forged)
+    public void Fetched_entries_that_conflict_with_the_leader_are_rejected(int forged)
     {
         string[] commands = [.. Enumerable.Range(0, 100).Select(i => $"c{i}")];
         Pair(commands);
@@ -244,7 +244,7 @@ public sealed class RaftCatchUpTests
     }
 
     [Fact]
-    public void Foundings_that_begin_alike_are_told_apart_when_a_catch_up_is_cut_short()
+    public void Lineages_with_equal_prefixes_stay_distinct_after_an_aborted_catch_up()
     {
         foreach (var name in (string[])["A", "B", "Y"])
             _cluster.Start(name, s => s with { ReplayBatchSize = 2 });
@@ -262,26 +262,26 @@ public sealed class RaftCatchUpTests
         _cluster.DeliverAll();
         _cluster.TimeOut("Y");
         var node = _cluster["B"];
-        for (var i = 0; i < 20 && node.Commanded is not ["same", "c"]; i++)
+        for (var i = 0; i < 20 && node.LoggedCommands is not ["same", "c"]; i++)
         {
             _cluster.Deliver("Y", "B", 1);
             _cluster.Deliver("B", "Y", 1);
         }
 
-        Assert.Equal(["same", "c"], node.Commanded);
+        Assert.Equal(["same", "c"], node.LoggedCommands);
         Assert.Equal(_cluster["Y"].Core.BootstrapLineage, node.Core.BootstrapLineage);
         _cluster.Isolate("B");
         _cluster.Bond("A", "B");
         _cluster.DeliverAll();
         AvailableScheduleTests.Elect(_cluster, "A");
         _cluster.Settle();
-        Assert.Equal(["same", "b"], node.Commanded);
+        Assert.Equal(["same", "b"], node.LoggedCommands);
         Assert.Equal(["same", "b"], node.Machine.State);
     }
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void What_a_leader_took_over_since_is_not_taken_for_its_founding(bool isPlain)
+    public void Entries_that_a_leader_adopted_later_are_not_attributed_to_its_old_lineage(bool isPlain)
     {
         foreach (var name in (string[])["A", "B", "D"])
             _cluster.Start(name);
@@ -303,16 +303,16 @@ public sealed class RaftCatchUpTests
         var node = _cluster["D"];
         Assert.True(node.Core.IsCatchingUp);
         _cluster.Bond("A", "Y");
-        for (var i = 0; i < 20 && _cluster["A"].Commanded is not ["y"]; i++)
+        for (var i = 0; i < 20 && _cluster["A"].LoggedCommands is not ["y"]; i++)
         {
             _cluster.Deliver("Y", "A");
             _cluster.Deliver("A", "Y");
         }
 
-        Assert.Equal(["y"], _cluster["A"].Commanded);
+        Assert.Equal(["y"], _cluster["A"].LoggedCommands);
         _cluster.Deliver("D", "A");
         _cluster.Deliver("A", "D");
-        Assert.Empty(node.Commanded);
+        Assert.Empty(node.LoggedCommands);
         Assert.False(node.Core.Online);
 
         // B still has A's original lineage.
@@ -320,12 +320,12 @@ public sealed class RaftCatchUpTests
         _cluster.Mesh();
         var leader = _cluster.Converge();
         _cluster.Settle();
-        AvailableScheduleTests.AssertAll(_cluster, [.. leader.Commanded]);
+        AvailableScheduleTests.AssertAll(_cluster, [.. leader.LoggedCommands]);
     }
 
     [Theory]
     [InlineData(false), InlineData(true)]
-    public void A_leader_that_leads_again_may_have_taken_over_another_founding(bool isPlain)
+    public void A_reelected_leader_may_have_adopted_another_lineage(bool isPlain)
     {
         _cluster.Start("A", isPlain: isPlain);
         _cluster.Start("B", s => s with { VerifyEntryBytes = false });
@@ -344,13 +344,13 @@ public sealed class RaftCatchUpTests
         _cluster.Cut("A", "B");
         _cluster.Bond("A", "Y");
         _cluster.Settle();
-        Assert.Equal(["y1", "y2"], _cluster["A"].Commanded);
-        Assert.Equal(["a"], _cluster["B"].Commanded);
+        Assert.Equal(["y1", "y2"], _cluster["A"].LoggedCommands);
+        Assert.Equal(["a"], _cluster["B"].LoggedCommands);
         _cluster.Isolate("Y");
         _cluster.Uncut("A", "B");
         AvailableScheduleTests.Elect(_cluster, "A");
         _cluster.Settle();
-        Assert.Equal(["y1", "y2"], _cluster["B"].Commanded);
+        Assert.Equal(["y1", "y2"], _cluster["B"].LoggedCommands);
         Assert.Equal(["y1", "y2"], _cluster["B"].Machine.State);
     }
 
@@ -400,7 +400,7 @@ public sealed class RaftCatchUpTests
     }
 
     [Fact]
-    public void The_founding_of_a_plain_leader_is_compared_once()
+    public void The_lineage_of_a_plain_leader_is_verified_once_per_bond()
     {
         _cluster.Start("A", isPlain: true);
         _cluster.Start("B");
@@ -429,7 +429,7 @@ public sealed class RaftCatchUpTests
     }
 
     [Fact]
-    public void Plain_members_with_different_foundings_converge_through_the_extended_ones()
+    public void Plain_members_with_different_lineages_converge_through_an_extended_member()
     {
         for (ulong seed = 1; seed <= 30; seed++)
         {
@@ -447,7 +447,7 @@ public sealed class RaftCatchUpTests
             var leader = cluster.Converge();
             cluster.Execute(leader.Name, "after");
             cluster.Settle();
-            AvailableScheduleTests.AssertAll(cluster, [.. leader.Commanded]);
+            AvailableScheduleTests.AssertAll(cluster, [.. leader.LoggedCommands]);
         }
     }
 
@@ -482,7 +482,7 @@ public sealed class RaftCatchUpTests
     }
 
     [Fact]
-    public void Who_catches_up_from_a_leader_that_steps_down_without_a_word_campaigns()
+    public void A_member_in_catch_up_campaigns_if_its_leader_silently_steps_down()
     {
         foreach (var name in (string[])["A", "B", "C"])
             _cluster.Start(name);
@@ -508,7 +508,7 @@ public sealed class RaftCatchUpTests
             foreach (var other in (string[])["B", "C"])
             {
                 _cluster.Step(_cluster[other], "bytes", n => n.Core.OnBytesReceived(_cluster["A"].Peer, n.Now, n.Effects));
-                _cluster.Pass(other, TimeSpan.FromMilliseconds(500));
+                _cluster.Advance(other, TimeSpan.FromMilliseconds(500));
             }
         }
 

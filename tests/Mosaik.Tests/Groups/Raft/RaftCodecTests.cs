@@ -39,11 +39,11 @@ public sealed class RaftCodecTests
     public void Append_entries_with_lineage_and_round()
     {
         var lineage = Vectors["extension/lineage-net"];
-        var founder = new GroupMember(Leader, Incarnation.FromRaw(lineage.Bytes("incarnation")));
-        Assert.Equal(UniqueId.FromRaw(lineage.Expected), Lineage.Of(founder));
+        var bootstrapper = new GroupMember(Leader, Incarnation.FromRaw(lineage.Bytes("incarnation")));
+        Assert.Equal(UniqueId.FromRaw(lineage.Expected), Lineage.Of(bootstrapper));
         Assert.Equal(UniqueId.FromRaw(Vectors["extension/lineage-plain"].Expected), Lineage.Of(new GroupMember(Leader, Incarnation.None)));
 
-        var tail = new MessageTail(Lineage.Of(founder), null);
+        var tail = new MessageTail(Lineage.Of(bootstrapper), null);
         AssertFrame("extension/ae-lineage",
             RaftFrames.AppendEntries(Term.One, Leader, Cursor(1, 3), [], 0, new LogIndex(3), tail));
         Assert.Equal(tail, ReadEntries("extension/ae-lineage").Tail);
@@ -127,7 +127,7 @@ public sealed class RaftCodecTests
     }
 
     [Fact]
-    public void Entries_of_hashed_profiles()
+    public void Majority_entries()
     {
         var commands = new List<ReadOnlyMemory<byte>>();
         ConfigEntry.AddCommands([Increment7, new byte[40_000], Increment7], commands);
@@ -140,13 +140,13 @@ public sealed class RaftCodecTests
             var vector = Vectors[name];
             Assert.True(ConfigEntry.IsWellFormed(vector.Expected, 3));
             Assert.True(ConfigEntry.TryRead(vector.Expected, 3, out var read));
-            GroupMember[] roster = [.. vector.Inputs.GetProperty("roster").EnumerateArray().Select(Member)];
-            Assert.Equal(roster, read!.VoterSet.Members);
+            GroupMember[] voters = [.. vector.Inputs.GetProperty("roster").EnumerateArray().Select(Member)];
+            Assert.Equal(voters, read!.VoterSet.Members);
             var kind = name.EndsWith("founding", StringComparison.Ordinal) ? ConfigChangeKind.Bootstrap
                 : name.EndsWith("add", StringComparison.Ordinal) ? ConfigChangeKind.Add : ConfigChangeKind.Remove;
             var subject = kind == ConfigChangeKind.Bootstrap ? default : Member(vector.Inputs.GetProperty("subject"));
             Assert.Equal((kind, subject), (read.Change, read.Subject));
-            Assert.Equal(vector.Expected, new ConfigEntry(kind, subject, new VoterSet(roster.Reverse())).Encode().ToArray());
+            Assert.Equal(vector.Expected, new ConfigEntry(kind, subject, new VoterSet(voters.Reverse())).Encode().ToArray());
 
             // The entry is invalid for a different voter count.
             Assert.False(ConfigEntry.IsWellFormed(vector.Expected, 4));
@@ -157,7 +157,7 @@ public sealed class RaftCodecTests
     }
 
     [Fact]
-    public void Rosters_follow_each_other_by_one_member()
+    public void Consecutive_voter_sets_differ_by_one_member()
     {
         ConfigEntry Read(string name)
         {
@@ -165,16 +165,16 @@ public sealed class RaftCodecTests
             return entry!;
         }
 
-        var founding = Read("extension/entry-founding");
+        var bootstrap = Read("extension/entry-founding");
         var added = Read("extension/entry-roster-add");
         var removed = Read("extension/entry-roster-remove");
-        Assert.True(founding.Follows(null));
-        Assert.True(added.Follows(founding.VoterSet));
+        Assert.True(bootstrap.Follows(null));
+        Assert.True(added.Follows(bootstrap.VoterSet));
         Assert.True(removed.Follows(added.VoterSet));
-        Assert.False(founding.Follows(founding.VoterSet));
+        Assert.False(bootstrap.Follows(bootstrap.VoterSet));
         Assert.False(added.Follows(added.VoterSet));
         Assert.False(added.Follows(removed.VoterSet));
-        Assert.False(removed.Follows(founding.VoterSet));
+        Assert.False(removed.Follows(bootstrap.VoterSet));
         Assert.False(added.Follows(null));
     }
 
@@ -229,7 +229,7 @@ public sealed class RaftCodecTests
     [InlineData("050504", false)]
     [InlineData("0506", false)]
     [InlineData("05", false)]
-    public void Odd_messages(string hex, bool isGood) =>
+    public void Malformed_messages_are_rejected(string hex, bool isGood) =>
         Assert.Equal(isGood, Read(Convert.FromHexString(hex)[1..]));
 
     [Theory]
@@ -241,7 +241,7 @@ public sealed class RaftCodecTests
     [InlineData("1102ac", false)]
     [InlineData("1103ac0200", false)] // trailing byte in the value
     [InlineData("1001ff", false)] // a lineage is 32 bytes
-    public void Tails(string hex, bool isGood)
+    public void Trailing_extensions_are_validated(string hex, bool isGood)
     {
         byte[] message = [.. Message("raft/rvr-denied").Span, .. Convert.FromHexString(hex)];
         Assert.Equal(isGood, RequestVoteResponse.TryRead(message, true, out _));

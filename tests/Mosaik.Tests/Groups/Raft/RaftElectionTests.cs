@@ -15,9 +15,9 @@ public sealed class RaftElectionTests
     {
         var node = _cluster.Start("A", isYoung: true);
         Assert.InRange(node.Core.NextDeadline, TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(5.5));
-        _cluster.Pass("A", TimeSpan.FromSeconds(4.9));
+        _cluster.Advance("A", TimeSpan.FromSeconds(4.9));
         Assert.Equal(RaftRole.Follower, node.Core.Role);
-        _cluster.Pass("A", TimeSpan.FromSeconds(0.6));
+        _cluster.Advance("A", TimeSpan.FromSeconds(0.6));
         Assert.True(node.IsLeader);
         Assert.True(node.Core.Online);
         Assert.Equal(Term.One, node.Core.Term);
@@ -45,14 +45,14 @@ public sealed class RaftElectionTests
     }
 
     [Fact]
-    public void No_jitter_is_no_jitter()
+    public void Zero_jitter_gives_an_exact_deadline()
     {
         var node = _cluster.Start("A", s => s with { ElectionTimeoutJitter = TimeSpan.Zero }, isYoung: true);
         Assert.Equal(TimeSpan.FromSeconds(5), node.Core.NextDeadline);
     }
 
     [Fact]
-    public void Within_the_window_votes_are_abstentions_and_recorded()
+    public void During_the_bootstrap_delay_a_member_abstains_and_records_its_vote()
     {
         _cluster.Start("A");
         var young = _cluster.Start("B", isYoung: true);
@@ -82,12 +82,12 @@ public sealed class RaftElectionTests
         _cluster.Cut("A", "B");
         var token = _cluster.Execute("A", "x");
         _cluster.DeliverAll();
-        Assert.Equal(["x"], _cluster["O"].Commanded);
+        Assert.Equal(["x"], _cluster["O"].LoggedCommands);
         Assert.False(_cluster["A"].Commands.ContainsKey(token));
         _cluster.Isolate("O");
         _cluster.TimeOut("O");
         Assert.Equal(RaftRole.Follower, _cluster["O"].Core.Role);
-        Assert.Equal("x", string.Join(',', _cluster["O"].Commanded));
+        Assert.Equal("x", string.Join(',', _cluster["O"].LoggedCommands));
     }
 
     [Fact]
@@ -103,7 +103,7 @@ public sealed class RaftElectionTests
     }
 
     [Fact]
-    public void Who_denies_a_lesser_log_campaigns_soon()
+    public void A_member_that_denies_a_lagging_candidate_campaigns_soon()
     {
         foreach (var name in (string[])["A", "B", "C"])
             _cluster.Start(name);
@@ -125,7 +125,7 @@ public sealed class RaftElectionTests
     }
 
     [Fact]
-    public void The_leader_speaks_at_once_and_to_every_new_bond()
+    public void The_leader_sends_a_heartbeat_on_election_and_on_every_new_bond()
     {
         _cluster.Start("A");
         _cluster.Start("B");
@@ -141,7 +141,7 @@ public sealed class RaftElectionTests
     }
 
     [Fact]
-    public void Answers_of_a_turn_are_cumulative()
+    public void One_acknowledgement_covers_a_whole_turn()
     {
         _cluster.Start("A");
         var b = _cluster.Start("B");
@@ -162,7 +162,7 @@ public sealed class RaftElectionTests
     }
 
     [Fact]
-    public void A_follower_acknowledges_what_is_verified_not_what_it_has()
+    public void A_follower_acknowledges_only_up_to_the_verified_index()
     {
         _cluster.Start("A");
         _cluster.Start("B");

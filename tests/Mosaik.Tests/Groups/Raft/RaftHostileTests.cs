@@ -17,9 +17,9 @@ public sealed class RaftHostileTests
     [Fact]
     public void A_leader_or_candidate_that_is_not_the_peer()
     {
-        var stranger = PeerId.FromRawUnchecked(Enumerable.Repeat((byte)7, 32).ToArray());
-        AssertCloses(0, RaftFrames.AppendEntries(new Term(9), stranger, default, [], 0, default, default));
-        AssertCloses(0, RaftFrames.RequestVote(new Term(9), stranger, default));
+        var unknown = PeerId.FromRawUnchecked(Enumerable.Repeat((byte)7, 32).ToArray());
+        AssertCloses(0, RaftFrames.AppendEntries(new Term(9), unknown, default, [], 0, default, default));
+        AssertCloses(0, RaftFrames.RequestVote(new Term(9), unknown, default));
     }
 
     [Theory]
@@ -41,7 +41,7 @@ public sealed class RaftHostileTests
     {
         var previous = new LogCursor(Term.One, new LogIndex(RaftWire.NumberLimit - 1));
         LogEntry[] entries = [new(Term.One, new byte[1]), new(Term.One, new byte[1])];
-        Two(0);
+        StartPair(0);
         AssertCloses(RaftFrames.AppendEntries(Term.One, _cluster["A"].Peer, previous, entries, 2, default, default));
     }
 
@@ -51,21 +51,21 @@ public sealed class RaftHostileTests
     [InlineData("0100")]
     [InlineData("0200")]
     [InlineData("03")]
-    public void Entries_of_unknown_kind_in_a_hashed_profile(string hex)
+    public void Entries_of_unknown_kind_in_Majority(string hex)
     {
-        Two(2);
+        StartPair(2);
         LogEntry[] entries = [new(Term.One, Convert.FromHexString(hex))];
         AssertCloses(RaftFrames.AppendEntries(Term.One, _cluster["A"].Peer, default, entries, hex.Length / 2, default, default));
         Assert.Equal(0UL, _cluster["B"].Core.LogPosition.Index.Value);
     }
 
     [Fact]
-    public void A_roster_that_does_not_follow_the_one_in_force()
+    public void A_voter_set_that_cannot_follow_the_current_one()
     {
-        MajorityScheduleTests.Found(_cluster, 3, "A", "B", "C");
-        GroupMember stranger = new(_cluster["A"].Peer, Incarnation.FromRaw(new byte[16]));
-        var roster = new VoterSet([_cluster["A"].Member, stranger, _cluster["B"].Member]);
-        var entry = new ConfigEntry(ConfigChangeKind.Remove, _cluster["C"].Member, roster).Encode();
+        MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
+        GroupMember unknown = new(_cluster["A"].Peer, Incarnation.FromRaw(new byte[16]));
+        var voterSet = new VoterSet([_cluster["A"].Member, unknown, _cluster["B"].Member]);
+        var entry = new ConfigEntry(ConfigChangeKind.Remove, _cluster["C"].Member, voterSet).Encode();
         var last = _cluster["B"].Core.LogPosition;
         AssertCloses(RaftFrames.AppendEntries(
             Term.One, _cluster["A"].Peer, last, [new(Term.One, entry)], entry.Length, default, default));
@@ -73,9 +73,9 @@ public sealed class RaftHostileTests
     }
 
     [Fact]
-    public void Answers_nobody_asked_for_are_ignored()
+    public void Unsolicited_responses_are_ignored()
     {
-        Two(0);
+        StartPair(0);
         LogEntry[] entries = [new(Term.One, new byte[1])];
         foreach (var frame in (SharedFrame[])
         [
@@ -97,7 +97,7 @@ public sealed class RaftHostileTests
     [Fact]
     public void An_acknowledged_index_beyond_the_log_counts_as_its_end()
     {
-        Two(0);
+        StartPair(0);
         AvailableScheduleTests.Elect(_cluster, "B");
         _cluster.Start("C");
         _cluster.Bond("C", "B");
@@ -154,7 +154,7 @@ public sealed class RaftHostileTests
         return message;
     }
 
-    private void Two(int voters)
+    private void StartPair(int voters)
     {
         _cluster.Start("A", s => s with { Voters = voters });
         _cluster.Start("B", s => s with { Voters = voters });

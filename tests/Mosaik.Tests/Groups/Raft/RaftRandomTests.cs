@@ -143,7 +143,7 @@ public sealed class RaftRandomTests
 
         if (u < 0.74)
         {
-            var loaded = cluster.Loaded;
+            var loaded = cluster.PendingLinks;
             if (loaded.Count == 0)
                 return;
             (var from, var to) = loaded[random.NextBelow(loaded.Count)];
@@ -232,14 +232,14 @@ public sealed class RaftRandomTests
             foreach (var leader in leaders)
                 cluster.Heartbeat(leader.Name);
             foreach (var node in cluster.Nodes.Where(n => leaders.Length > 0 && !n.IsLeader && !n.Core.Online).ToArray())
-                cluster.Pass(node.Name, node.Settings.HeartbeatInterval);
+                cluster.Advance(node.Name, node.Settings.HeartbeatInterval);
         }
 
         var last = cluster.Leaders.Single();
         var token = cluster.Execute(last.Name, "last");
         cluster.Settle();
         Assert.True(last.Commands[token].IsDone);
-        AvailableScheduleTests.AssertAll(cluster, [.. last.Commanded]);
+        AvailableScheduleTests.AssertAll(cluster, [.. last.LoggedCommands]);
 
         // Forwarded calls whose response was lost with a bond must time out.
         foreach (var node in cluster.Nodes.Where(n => !n.IsLeader).ToArray())

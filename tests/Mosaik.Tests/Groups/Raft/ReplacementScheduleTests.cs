@@ -42,7 +42,7 @@ public sealed class ReplacementScheduleTests
     }
 
     [Fact]
-    public void No_second_founding()
+    public void Empty_voters_do_not_bootstrap_a_second_time()
     {
         foreach (var name in (string[])["V0", "V1", "V2"])
             _cluster.Start(name, s => s with { Voters = 3 });
@@ -70,18 +70,18 @@ public sealed class ReplacementScheduleTests
         Assert.DoesNotContain(_cluster.Leaders, l => l.Name != "V0");
 
         // Once V0 reconnects, the original group resumes and adds the restarted V1.
-        _cluster.Pass("V0", TimeSpan.FromSeconds(3));
+        _cluster.Advance("V0", TimeSpan.FromSeconds(3));
         _cluster.Mesh();
         _cluster.Converge();
         _cluster.Settle();
-        var founding = _cluster["V0"].Core.Voters.Count > 0 ? 1UL : 0;
-        Assert.Equal(1UL, founding);
+        var bootstrapped = _cluster["V0"].Core.Voters.Count > 0 ? 1UL : 0;
+        Assert.Equal(1UL, bootstrapped);
         Assert.All(_cluster.Nodes, n => Assert.Contains(_cluster["V1"].Member, n.Core.Voters));
         Assert.All(_cluster.Nodes, n => Assert.Null(n.Termination));
     }
 
     [Fact]
-    public void Too_many_voters_found_nothing()
+    public void Too_many_voters_prevent_the_bootstrap()
     {
         foreach (var name in (string[])["V0", "V1", "V2", "V3"])
             _cluster.Start(name, s => s with { Voters = 3 });
@@ -102,7 +102,7 @@ public sealed class ReplacementScheduleTests
     public void Rolling_restart(int voters, bool withNewIdentities)
     {
         string[] names = [.. Enumerable.Range(0, voters).Select(i => $"V{i}")];
-        MajorityScheduleTests.Found(_cluster, voters, names);
+        MajorityScheduleTests.Bootstrap(_cluster, voters, names);
         GroupMember[] first = [.. _cluster.Nodes.Select(n => n.Member)];
         var acknowledged = new List<string>();
         foreach (var name in names)
@@ -144,7 +144,7 @@ public sealed class ReplacementScheduleTests
     [Fact]
     public void A_leader_forgets_voters_that_were_replaced()
     {
-        MajorityScheduleTests.Found(_cluster, 3, "A", "B", "C");
+        MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
         for (var i = 0; i < 5; i++)
         {
             _cluster.Restart("C");
@@ -161,7 +161,7 @@ public sealed class ReplacementScheduleTests
     [Fact]
     public void A_new_leader_commits_in_its_own_term_before_it_proposes()
     {
-        MajorityScheduleTests.Found(_cluster, 3, "A", "B", "C");
+        MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
         _cluster.Start("S", s => s with { Voters = 3 });
         _cluster.Mesh();
         _cluster.Settle();
@@ -209,9 +209,9 @@ public sealed class ReplacementScheduleTests
     }
 
     [Fact]
-    public void A_vote_without_the_entry()
+    public void A_member_votes_for_a_new_voter_before_it_has_the_entry_that_adds_it()
     {
-        MajorityScheduleTests.Found(_cluster, 5, "A", "B", "C", "D", "E");
+        MajorityScheduleTests.Bootstrap(_cluster, 5, "A", "B", "C", "D", "E");
         _cluster.Start("F", s => s with { Voters = 5 });
         _cluster.Mesh();
         _cluster.Settle();
@@ -304,7 +304,7 @@ public sealed class ReplacementScheduleTests
         _cluster.Heartbeat("A");
         _cluster.DeliverAll();
         _cluster.Unbond("A", "B");
-        _cluster.Pass("A", TimeSpan.FromSeconds(4));
+        _cluster.Advance("A", TimeSpan.FromSeconds(4));
         Assert.False(_cluster["A"].IsLeader);
         Assert.Equal(last, _cluster["A"].Core.LogPosition.Index.Value);
 
@@ -314,7 +314,7 @@ public sealed class ReplacementScheduleTests
     }
 
     [Fact]
-    public void Who_returns_stays()
+    public void A_voter_that_returns_during_its_replacement_keeps_its_vote()
     {
         AddInFlight("D");
         var returning = _cluster["C"].Member;
@@ -328,9 +328,9 @@ public sealed class ReplacementScheduleTests
     }
 
     [Fact]
-    public void Two_lost_and_one_spare()
+    public void One_standby_replaces_one_of_two_lost_voters()
     {
-        MajorityScheduleTests.Found(_cluster, 5, "A", "B", "C", "D", "E");
+        MajorityScheduleTests.Bootstrap(_cluster, 5, "A", "B", "C", "D", "E");
         _cluster.Start("F", s => s with { Voters = 5 });
         _cluster.Mesh();
         _cluster.Settle();
@@ -350,7 +350,7 @@ public sealed class ReplacementScheduleTests
     }
 
     [Fact]
-    public void The_longest_log_is_outside_the_roster()
+    public void The_longest_log_is_outside_the_voter_set()
     {
         foreach (var name in (string[])["A", "B", "C", "D", "E"])
             _cluster.Start(name, s => s with { Voters = 5 });
@@ -390,7 +390,7 @@ public sealed class ReplacementScheduleTests
     }
 
     [Fact]
-    public void A_patient_member_is_elected_although_an_impatient_removed_voter_asks_first()
+    public void A_reluctant_voter_is_elected_although_a_removed_voter_campaigns_first()
     {
         AddInFlight("D");
         _cluster.Bond("A", "C");
@@ -407,13 +407,13 @@ public sealed class ReplacementScheduleTests
         _cluster["A"].Machine.Preference = LeadershipPreference.Reluctant();
         _cluster.Isolate("A");
         _cluster.Crash("C");
-        _cluster.Pass("A", TimeSpan.FromSeconds(3));
+        _cluster.Advance("A", TimeSpan.FromSeconds(3));
         Assert.False(_cluster["A"].IsLeader);
         _cluster.Mesh();
         for (var i = 0; i < 600 && !_cluster["A"].IsLeader; i++)
         {
             foreach (var node in _cluster.Nodes.ToArray())
-                _cluster.Pass(node.Name, TimeSpan.FromMilliseconds(100));
+                _cluster.Advance(node.Name, TimeSpan.FromMilliseconds(100));
             _cluster.DeliverAll();
         }
 
@@ -421,9 +421,9 @@ public sealed class ReplacementScheduleTests
     }
 
     [Fact]
-    public void A_spare_waits_ever_longer_until_a_patient_member_leads()
+    public void A_standby_backs_off_until_a_reluctant_voter_leads()
     {
-        MajorityScheduleTests.Found(_cluster, 3, "A", "B", "C");
+        MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
         _cluster.Start("S", s => s with { Voters = 3, ElectionTimeoutJitter = TimeSpan.Zero });
         _cluster.Mesh();
         _cluster.Settle();
@@ -433,13 +433,13 @@ public sealed class ReplacementScheduleTests
         for (var i = 0; i < 900 && !_cluster["B"].IsLeader && !_cluster["C"].IsLeader; i++)
         {
             foreach (var node in _cluster.Nodes.ToArray())
-                _cluster.Pass(node.Name, TimeSpan.FromMilliseconds(100));
+                _cluster.Advance(node.Name, TimeSpan.FromMilliseconds(100));
             _cluster.DeliverAll();
         }
 
         Assert.True(_cluster["B"].IsLeader || _cluster["C"].IsLeader, _cluster.ToString());
-        var spare = _cluster["S"].Peer;
-        Assert.InRange(_cluster["S"].Events.Count(e => e is RaftEvent.LeaderElected elected && elected.Leader == spare), 1, 4);
+        var standby = _cluster["S"].Peer;
+        Assert.InRange(_cluster["S"].Events.Count(e => e is RaftEvent.LeaderElected elected && elected.Leader == standby), 1, 4);
     }
 
     private static (int Added, int Removed) Changes(ClusterNode node)
@@ -460,10 +460,10 @@ public sealed class ReplacementScheduleTests
     }
 
     // Bootstraps A, B and C, and isolates C until A has appended, but not delivered, the entry that adds the standby voter.
-    private void AddInFlight(string spare)
+    private void AddInFlight(string standby)
     {
-        MajorityScheduleTests.Found(_cluster, 3, "A", "B", "C");
-        _cluster.Start(spare, s => s with { Voters = 3 });
+        MajorityScheduleTests.Bootstrap(_cluster, 3, "A", "B", "C");
+        _cluster.Start(standby, s => s with { Voters = 3 });
         _cluster.Mesh();
         _cluster.Settle();
         _cluster.Isolate("C");

@@ -9,71 +9,71 @@ public sealed class ResizeTests
     [Fact]
     public void A_group_goes_from_one_voter_to_three_to_five_and_back_to_three()
     {
-        var stage = new RosterStage("A");
-        stage.AssertWritable();
-        stage.Join("BC", desired: 3);
-        AssertSize(stage, 3);
-        stage.Join("DE", desired: 5);
-        AssertSize(stage, 3);
-        stage.Restart("A", desired: 5);
-        AssertSize(stage, 5);
-        stage.Restart("BC", desired: 5);
-        stage.Restart("ABCD", desired: 3);
-        AssertSize(stage, 5);
-        stage.Restart("E", desired: 3);
-        AssertSize(stage, 3);
+        var group = new VoterCluster("A");
+        group.AssertWritable();
+        group.Join("BC", desired: 3);
+        AssertSize(group, 3);
+        group.Join("DE", desired: 5);
+        AssertSize(group, 3);
+        group.Restart("A", desired: 5);
+        AssertSize(group, 5);
+        group.Restart("BC", desired: 5);
+        group.Restart("ABCD", desired: 3);
+        AssertSize(group, 5);
+        group.Restart("E", desired: 3);
+        AssertSize(group, 3);
     }
 
     [Theory]
     [InlineData(1), InlineData(4)]
     public void One_member_with_another_count_changes_nothing(int wrong)
     {
-        var stage = new RosterStage("ABC", (name, s) => name == "A" ? s with { DesiredVoters = wrong } : s);
-        stage.Join("D");
-        AssertSize(stage, 3);
+        var group = new VoterCluster("ABC", (name, s) => name == "A" ? s with { DesiredVoters = wrong } : s);
+        group.Join("D");
+        AssertSize(group, 3);
 
         // An isolated leader sees only its own setting, and must not act on it.
-        stage.Cluster.Isolate("A");
-        Assert.False(stage["A"].Core.IsResized);
+        group.Cluster.Isolate("A");
+        Assert.False(group["A"].Core.IsResized);
     }
 
     [Fact]
     public void A_group_grows_only_when_it_can_reach_the_new_count()
     {
-        var stage = new RosterStage("ABC", static (_, s) => s with { DesiredVoters = 5 });
-        stage.Join("D", desired: 5);
-        AssertSize(stage, 3);
-        stage.Join("E", desired: 5);
-        AssertSize(stage, 5);
+        var group = new VoterCluster("ABC", static (_, s) => s with { DesiredVoters = 5 });
+        group.Join("D", desired: 5);
+        AssertSize(group, 3);
+        group.Join("E", desired: 5);
+        AssertSize(group, 5);
     }
 
     [Fact]
     public void A_member_of_an_earlier_version_prevents_the_change()
     {
-        var stage = new RosterStage("ABC", static (_, s) => s with { DesiredVoters = 5 }, outdated: "D");
-        stage.Join("DEF", desired: 5);
-        AssertSize(stage, 3);
-        stage.Cluster.Crash("D");
-        stage.Cluster.Settle();
-        AssertSize(stage, 5);
+        var group = new VoterCluster("ABC", static (_, s) => s with { DesiredVoters = 5 }, outdated: "D");
+        group.Join("DEF", desired: 5);
+        AssertSize(group, 3);
+        group.Cluster.Crash("D");
+        group.Cluster.Settle();
+        AssertSize(group, 5);
     }
 
     [Fact]
     public void Absent_voters_are_removed_first_and_at_once()
     {
-        var stage = new RosterStage("ABCDE", static (name, s) => name is "B" or "C" ? s : s with { DesiredVoters = 3 });
-        stage.Cluster.Crash("B");
-        stage.Cluster.Crash("C");
-        stage.Cluster.DeliverAll();
-        Assert.Equal("ADE", stage.VoterSet);
-        AssertSize(stage, 3);
+        var group = new VoterCluster("ABCDE", static (name, s) => name is "B" or "C" ? s : s with { DesiredVoters = 3 });
+        group.Cluster.Crash("B");
+        group.Cluster.Crash("C");
+        group.Cluster.DeliverAll();
+        Assert.Equal("ADE", group.VoterSet);
+        AssertSize(group, 3);
     }
 
     [Fact]
     public void Entries_of_a_resized_group_carry_the_size_and_change_one_thing_at_a_time()
     {
-        var stage = new RosterStage("ABC");
-        GroupMember[] members = [.. stage.Leader.Core.Voters];
+        var group = new VoterCluster("ABC");
+        GroupMember[] members = [.. group.Leader.Core.Voters];
         var resize = new ConfigEntry(ConfigChangeKind.Resize, members[0], new VoterSet(members, 2));
         var bytes = resize.Encode().ToArray();
         Assert.Equal([4, 2, 4], bytes[..3]);
@@ -87,13 +87,13 @@ public sealed class ResizeTests
             Assert.False(ConfigEntry.IsWellFormed([.. bytes[..at], value, .. bytes[(at + 1)..]], 3));
     }
 
-    private static void AssertSize(RosterStage stage, int size)
+    private static void AssertSize(VoterCluster group, int size)
     {
-        Assert.All(stage.Cluster.Nodes, node =>
+        Assert.All(group.Cluster.Nodes, node =>
         {
             var status = node.Core.Status;
             Assert.Equal((size, size, true, true), (status.TargetVoters, status.Voters.Count, status.IsVoterSetComplete, status.IsSettled));
         });
-        stage.AssertWritable();
+        group.AssertWritable();
     }
 }

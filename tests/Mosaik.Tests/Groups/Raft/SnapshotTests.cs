@@ -23,7 +23,7 @@ public sealed class SnapshotTests
         {
             var replica = new Replica(new VecCore(), default, static () => DateTimeOffset.UnixEpoch, TimeSpan.FromMinutes(1));
             _cluster.Start(
-                name, static s => s with { Voters = 3, LacksRoom = static _ => true },
+                name, static s => s with { Voters = 3, IsTooFullForSnapshot = static _ => true },
                 sync: isCollection ? new SnapshotScheme(replica, new()) : new StateScheme(new Store(() => _cluster[name].Machine)));
         }
 
@@ -38,14 +38,14 @@ public sealed class SnapshotTests
         _cluster.Step(_cluster["C"], "unloads", static n => ((ICatchUpHost)n.Core).MakeRoomFor(n.Core.LogPosition.Index.Next, 1));
         Assert.True(_cluster["C"].Core.IsUnloaded);
         _cluster.Crash("A");
-        Pass(30);
+        AdvanceAll(30);
         Assert.True(_cluster["C"].Core is { Online: true, IsUnloaded: false }, _cluster.ToString());
         Assert.Equal(_cluster["B"].Core.LogPosition, _cluster["C"].Core.Committed);
     }
 
     [Theory]
     [InlineData(0), InlineData(3)]
-    public void A_late_member_gets_the_state_from_a_follower(int voters)
+    public void A_joining_member_fetches_the_snapshot_from_a_follower(int voters)
     {
         Start(voters, tail: 2, "A", "B", "C");
         Elect("A");
@@ -53,7 +53,7 @@ public sealed class SnapshotTests
         Assert.All(_cluster.Nodes, n => Assert.InRange(n.Log.Available.End.Value - n.Log.Available.Start.Value, 1UL, 3UL));
         Join("D", voters, tail: 2);
         _cluster.Mesh();
-        Pass(1);
+        AdvanceAll(1);
         Assert.True(_cluster["D"].Core.Online);
         Execute("A", 1);
         AssertEqual();
@@ -63,7 +63,7 @@ public sealed class SnapshotTests
 
     [Theory]
     [InlineData(1, 600, 32), InlineData(400_000, 45, 6)]
-    public void Pieces_are_asked_for_ahead_as_far_as_they_are_small(int size, int commands, int ahead)
+    public void The_number_of_pipelined_chunks_depends_on_their_size(int size, int commands, int ahead)
     {
         Start(0, tail: 2, "A", "B", "C");
         Elect("A");
@@ -73,11 +73,11 @@ public sealed class SnapshotTests
         Join("D", 0, tail: 2);
         _cluster.Mesh();
         var most = 0;
-        while (_cluster.Loaded is { Count: > 0 } loaded)
+        while (_cluster.PendingLinks is { Count: > 0 } loaded)
         {
             foreach ((var from, var to) in loaded)
                 _cluster.Deliver(from, to, 1);
-            _cluster.Pass("B", TimeSpan.Zero); // B serves one chunk per turn
+            _cluster.Advance("B", TimeSpan.Zero); // B serves one chunk per turn
             most = Math.Max(most, _cluster.InFlight("D", "B") + _cluster.InFlight("B", "D"));
         }
 
@@ -87,7 +87,7 @@ public sealed class SnapshotTests
 
     [Theory]
     [InlineData(0), InlineData(3)]
-    public void What_was_sent_before_the_fetched_state_does_not_begin_it_anew(int voters)
+    public void Messages_older_than_the_snapshot_do_not_restart_the_catch_up(int voters)
     {
         Start(voters, tail: 2, "A", "B", "C");
         Elect("A");
@@ -96,7 +96,7 @@ public sealed class SnapshotTests
         _cluster.Mesh();
         var early = _cluster.Take("A", "D");
         Execute("A", 5);
-        Pass(1);
+        AdvanceAll(1);
         AssertEqual();
         Assert.Equal(1, _stores["D"].Loads);
         Assert.NotEmpty(early);
@@ -108,7 +108,7 @@ public sealed class SnapshotTests
 
     [Theory]
     [InlineData(0), InlineData(3)]
-    public void A_member_that_was_away_for_a_short_time_gets_what_it_missed(int voters)
+    public void A_briefly_absent_member_catches_up_from_the_log_tail(int voters)
     {
         Start(voters, tail: 50, "A", "B", "C");
         Elect("A");
@@ -116,7 +116,7 @@ public sealed class SnapshotTests
         _cluster.Isolate("C");
         Execute("A", 20);
         _cluster.Mesh();
-        Pass(1);
+        AdvanceAll(1);
         Execute("A", 1);
         AssertEqual();
         Assert.All(_stores.Values, s => Assert.Equal((0, 0), (s.Saves, s.Loads)));
@@ -124,7 +124,7 @@ public sealed class SnapshotTests
 
     [Theory]
     [InlineData(3), InlineData(30), InlineData(100)] // with 100, the leader has pruned the point of divergence
-    public void What_a_lonely_leader_committed_is_taken_back(int others)
+    public void Commits_of_an_isolated_leader_are_rolled_back(int others)
     {
         Start(0, tail: 50, "A", "B", "C");
         Elect("A");
@@ -134,7 +134,7 @@ public sealed class SnapshotTests
         Elect("B");
         Execute("B", others);
         _cluster.Mesh();
-        Pass(10);
+        AdvanceAll(10);
         Execute(_cluster.Leaders.Single().Name, 1);
         AssertEqual();
         Assert.Equal(5UL, Assert.Single(_cluster["A"].Divergences).To.Index.Value);
@@ -142,7 +142,7 @@ public sealed class SnapshotTests
 
     [Theory]
     [InlineData(0), InlineData(2)]
-    public void An_observer_takes_back_what_its_leader_has_lost(int again)
+    public void An_observer_rolls_back_entries_that_its_leader_has_lost(int newWrites)
     {
         Start(0, tail: 3, "A", "O");
         _cluster["O"].Machine.Preference = LeadershipPreference.Observer;
@@ -151,20 +151,20 @@ public sealed class SnapshotTests
         _cluster.Crash("A");
         Join("A", 0, tail: 3);
         Elect("A");
-        Execute("A", again);
+        Execute("A", newWrites);
         _cluster.Mesh();
-        Pass(20);
+        AdvanceAll(20);
         Assert.True(_cluster["O"].Core.Online);
-        if (again == 0)
+        if (newWrites == 0)
             Execute("A", 1); // before this, there is no snapshot to fetch
-        Pass(1);
+        AdvanceAll(1);
         AssertEqual();
         Assert.Single(_cluster["O"].Divergences);
     }
 
     [Theory]
     [InlineData(0), InlineData(3)]
-    public void A_source_that_cannot_is_left_for_another(int voters)
+    public void A_failing_source_is_replaced_by_another(int voters)
     {
         Start(voters, tail: 2, "A", "B", "C");
         Elect("A");
@@ -172,14 +172,14 @@ public sealed class SnapshotTests
         _stores["B"].FailsAfter = 1;
         Join("D", voters, tail: 2);
         _cluster.Mesh();
-        Pass(1);
+        AdvanceAll(1);
         Execute("A", 1);
         AssertEqual();
         Assert.Equal((1, 1), (_stores["B"].Saves, _stores["C"].Saves));
     }
 
     [Fact]
-    public void Entries_that_a_state_has_replaced_take_no_room_in_the_tail()
+    public void Entries_replaced_by_a_snapshot_do_not_count_toward_the_tail_limit()
     {
         const int Kept = 40;
         const int Size = 1 + 32;
@@ -199,7 +199,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void What_was_acknowledged_behind_the_fetched_state_stays()
+    public void Acknowledged_entries_after_the_snapshot_are_kept()
     {
         Start(5, tail: 1, "A", "B", "C", "D", "E");
         Elect("A");
@@ -227,7 +227,7 @@ public sealed class SnapshotTests
             _cluster.Deliver("A", "B");
             _cluster.Deliver("B", "A");
             _cluster.Deliver("B", "C");
-            _cluster.Pass("C", TimeSpan.Zero); // C serves one chunk per turn
+            _cluster.Advance("C", TimeSpan.Zero); // C serves one chunk per turn
             _cluster.Deliver("C", "B");
         }
 
@@ -236,7 +236,7 @@ public sealed class SnapshotTests
         _cluster.Isolate("C");
         Elect("B");
         _cluster.Mesh();
-        Pass(5);
+        AdvanceAll(5);
         Execute("B", 1);
         AssertEqual();
         Assert.Contains("x4", _cluster["C"].Machine.State);
@@ -244,7 +244,7 @@ public sealed class SnapshotTests
 
     [Theory]
     [InlineData(1), InlineData(2)]
-    public void Answers_may_come_slowly(int members)
+    public void A_slow_transfer_does_not_time_out(int members)
     {
         string[] names = [.. "AB".Take(members).Select(static c => $"{c}")];
         Start(0, tail: 2, names);
@@ -265,11 +265,11 @@ public sealed class SnapshotTests
                 foreach (var name in names)
                 {
                     _cluster.Deliver("D", name);
-                    _cluster.Pass(name, TimeSpan.FromSeconds(1));
-                    _cluster.Hear(name, "D");
+                    _cluster.Advance(name, TimeSpan.FromSeconds(1));
+                    _cluster.DeliverPartial(name, "D");
                 }
 
-                _cluster.Pass("D", TimeSpan.FromSeconds(1));
+                _cluster.Advance("D", TimeSpan.FromSeconds(1));
             }
         }
 
@@ -300,7 +300,7 @@ public sealed class SnapshotTests
                         test._cluster.Mesh();
                         break;
                     case < 4:
-                        test._cluster.Pass(name, TimeSpan.FromSeconds(random.NextBelow(4)));
+                        test._cluster.Advance(name, TimeSpan.FromSeconds(random.NextBelow(4)));
                         break;
                     default:
                         test._cluster.Execute(name, $"{seed}/{step}");
@@ -312,7 +312,7 @@ public sealed class SnapshotTests
             }
 
             test._cluster.Mesh();
-            test.Pass(60);
+            test.AdvanceAll(60);
             test.Execute(test._cluster.Leaders.Single().Name, 1);
             test.AssertEqual();
         }
@@ -342,12 +342,12 @@ public sealed class SnapshotTests
     }
 
     /// <summary>Advances all clocks and delivers all messages.</summary>
-    private void Pass(int seconds)
+    private void AdvanceAll(int seconds)
     {
         for (var i = 0; i < 10 * seconds; i++)
         {
             foreach (var node in _cluster.Nodes.ToArray())
-                _cluster.Pass(node.Name, TimeSpan.FromMilliseconds(100));
+                _cluster.Advance(node.Name, TimeSpan.FromMilliseconds(100));
             _cluster.DeliverAll();
         }
     }

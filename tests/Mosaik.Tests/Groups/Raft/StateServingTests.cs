@@ -13,7 +13,7 @@ public sealed class StateServingTests
     private readonly RaftCluster _cluster = new() { ChecksState = false };
 
     [Fact]
-    public void A_state_is_sent_one_piece_per_turn()
+    public void A_snapshot_is_sent_one_chunk_per_turn()
     {
         var (leader, late) = (Start("A"), Start("B"));
         _cluster.Mesh();
@@ -22,15 +22,15 @@ public sealed class StateServingTests
         _cluster.Execute("A", "something is committed");
         _cluster.Settle();
 
-        _cluster.Turn(leader, Asking(late, new StateMessage.Request(Transfer)));
+        _cluster.Turn(leader, RequestEvent(late, new StateMessage.Request(Transfer)));
         Assert.IsType<StateMessage.Offer>(Assert.Single(Answers()));
-        _cluster.Turn(leader, [.. Enumerable.Range(0, Pieces + 1).Select(_ => Asking(late, new StateMessage.Next(Transfer)))]);
+        _cluster.Turn(leader, [.. Enumerable.Range(0, Pieces + 1).Select(_ => RequestEvent(late, new StateMessage.Next(Transfer)))]);
         Assert.Equal([0], Numbers());
-        _cluster.Pass("A", TimeSpan.Zero);
+        _cluster.Advance("A", TimeSpan.Zero);
         Assert.Equal([.. Enumerable.Range(1, Pieces - 1), -1], Numbers());
     }
 
-    private static ClusterEvent Asking(ClusterNode from, StateMessage question)
+    private static ClusterEvent RequestEvent(ClusterNode from, StateMessage question)
     {
         var message = question.ToFrame().Payload[1..].ToArray();
         return new ClusterEvent(

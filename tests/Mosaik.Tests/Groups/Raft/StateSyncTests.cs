@@ -16,7 +16,7 @@ public sealed class StateSyncTests
 
     [Theory]
     [InlineData(0), InlineData(3)]
-    public void A_newcomer_gets_the_state_and_the_tail(int voters)
+    public void A_joining_member_gets_the_snapshot_and_the_tail(int voters)
     {
         Start(voters, "A", "B", "C");
         AvailableScheduleTests.Elect(_cluster, "A");
@@ -40,7 +40,7 @@ public sealed class StateSyncTests
     }
 
     [Fact]
-    public void An_installed_state_takes_back_what_it_does_not_contain()
+    public void Installing_a_snapshot_rolls_back_entries_that_it_lacks()
     {
         Start(0, "A", "B", "C");
         AvailableScheduleTests.Elect(_cluster, "A");
@@ -61,7 +61,7 @@ public sealed class StateSyncTests
     }
 
     [Fact]
-    public void A_command_of_the_machine_is_fed_by_the_leader_only()
+    public void Only_the_leader_accepts_commands_from_the_sync_scheme()
     {
         Start(0, "A", "B");
         AvailableScheduleTests.Elect(_cluster, "A");

@@ -21,7 +21,7 @@ public sealed class SuccessorTests
     }
 
     [Fact]
-    public void One_that_leads_in_the_term_of_its_predecessor_is_a_rival()
+    public void A_restarted_leader_in_the_term_of_its_predecessor_is_a_rival()
     {
         // The others still follow the old A, while the restarted A finds no peers and elects itself in the bootstrap term.
         _cluster.Restart("A");
@@ -36,30 +36,30 @@ public sealed class SuccessorTests
     }
 
     [Fact]
-    public void What_its_predecessor_sent_last_is_not_acknowledged_to_it()
+    public void Entries_from_the_old_process_are_not_acknowledged_to_the_new_one()
     {
         _cluster.Execute("A", "x3");
-        var last = _cluster.Arriving("A", "B");
+        var last = _cluster.DequeueEvent("A", "B");
         _cluster.Restart("A", isSilent: true);
         _cluster.TimeOut("A");
         _cluster.Bond("A", "B", last);
-        Assert.Equal(["x1", "x2", "x3"], _cluster["B"].Commanded);
+        Assert.Equal(["x1", "x2", "x3"], _cluster["B"].LoggedCommands);
         Assert.DoesNotContain(_cluster.Take("B", "A"), m => (RaftMessageKind)m[0] == RaftMessageKind.AppendEntriesResponse);
     }
 
     [Fact]
-    public void A_call_of_its_predecessor_is_appended_and_not_acknowledged_to_it()
+    public void A_call_from_the_old_process_is_appended_but_not_acknowledged_to_the_new_one()
     {
         _cluster.Execute("B", "x3");
-        var call = _cluster.Arriving("B", "A");
+        var call = _cluster.DequeueEvent("B", "A");
         _cluster.Restart("B", isSilent: true);
         _cluster.Bond("B", "A", call);
-        Assert.Equal(["x1", "x2", "x3"], _cluster["A"].Commanded);
+        Assert.Equal(["x1", "x2", "x3"], _cluster["A"].LoggedCommands);
         Assert.DoesNotContain(_cluster.Take("A", "B"), m => (RaftMessageKind)m[0] == RaftMessageKind.Forward);
     }
 
     [Fact]
-    public void Calls_are_not_for_it()
+    public void Calls_are_not_forwarded_to_a_restarted_leader()
     {
         _cluster.Restart("A");
         _cluster.Bond("A", "B");

@@ -11,145 +11,145 @@ public sealed class VoteHandoverTests
     [InlineData("BC", "DE", "ADE"), InlineData("BA", "DE", "CDE"), InlineData("BCA", "DEF", "DEF"), InlineData("BD", "DE", "ACE")]
     public void Voters_that_stop_together_are_replaced_in_turn(string stopping, string standbys, string remaining)
     {
-        var stage = new RosterStage("ABC");
-        stage.Join(standbys);
-        stage.Announce(stopping);
-        stage.Depart(stopping);
-        Assert.Equal(remaining, stage.VoterSet);
-        Assert.InRange(stage.Leader.Core.Term.Value, 1UL, 2UL);
-        stage.AssertWritable();
+        var group = new VoterCluster("ABC");
+        group.Join(standbys);
+        group.Announce(stopping);
+        group.Depart(stopping);
+        Assert.Equal(remaining, group.VoterSet);
+        Assert.InRange(group.Leader.Core.Term.Value, 1UL, 2UL);
+        group.AssertWritable();
     }
 
     [Fact]
     public void A_voter_stays_until_its_removal_is_committed()
     {
-        var stage = new RosterStage("ABC");
-        stage.Join("D");
-        stage.Announce("B");
-        while (stage.VoterSet != "ACD")
+        var group = new VoterCluster("ABC");
+        group.Join("D");
+        group.Announce("B");
+        while (group.VoterSet != "ACD")
         {
-            Assert.Equal(DeparturePhase.Announced, stage["B"].Core.Departure);
-            var (from, to) = stage.Cluster.Loaded[0];
-            stage.Cluster.Deliver(from, to, 1);
+            Assert.Equal(DeparturePhase.Announced, group["B"].Core.Departure);
+            var (from, to) = group.Cluster.PendingLinks[0];
+            group.Cluster.Deliver(from, to, 1);
         }
 
-        stage.Depart("B");
+        group.Depart("B");
     }
 
     [Fact]
     public void A_standby_that_was_chosen_before_its_announcement_arrived_passes_the_vote_on()
     {
-        var stage = new RosterStage("ABC");
-        stage.Join("DE");
-        stage.Announce("B");
-        stage.Cluster.Deliver("B", "A");
-        stage.Announce("D");
-        stage.Cluster.Cut("A", "D");
-        stage.Cluster.DeliverAll();
-        stage.Cluster.Uncut("A", "D");
-        stage.Depart("BD");
-        Assert.Contains(stage["A"].Events, static e => e is RaftEvent.VoterRemoved { Reason: VoterRemoval.Leaving });
-        Assert.Equal("ACE", stage.VoterSet);
+        var group = new VoterCluster("ABC");
+        group.Join("DE");
+        group.Announce("B");
+        group.Cluster.Deliver("B", "A");
+        group.Announce("D");
+        group.Cluster.Cut("A", "D");
+        group.Cluster.DeliverAll();
+        group.Cluster.Uncut("A", "D");
+        group.Depart("BD");
+        Assert.Contains(group["A"].Events, static e => e is RaftEvent.VoterRemoved { Reason: VoterRemoval.Leaving });
+        Assert.Equal("ACE", group.VoterSet);
     }
 
     [Fact]
     public void A_standby_that_does_not_answer_gets_no_vote()
     {
-        var stage = new RosterStage("ABC");
-        stage.Join("DE");
-        stage.Cluster.Cut("A", "D");
-        stage.Cluster.Pass("A", TimeSpan.FromMilliseconds(1));
-        stage.Announce("B");
-        stage.Depart("B");
-        Assert.Equal("ACE", stage.VoterSet);
+        var group = new VoterCluster("ABC");
+        group.Join("DE");
+        group.Cluster.Cut("A", "D");
+        group.Cluster.Advance("A", TimeSpan.FromMilliseconds(1));
+        group.Announce("B");
+        group.Depart("B");
+        Assert.Equal("ACE", group.VoterSet);
     }
 
     [Theory]
     [InlineData("B", ""), InlineData("ABC", ""), InlineData("DEABC", "DE")]
-    public void Without_a_standby_that_stays_nobody_waits_and_the_roster_is_kept(string stopping, string standbys)
+    public void Without_a_remaining_standby_voters_leave_immediately_and_the_voter_set_is_kept(string stopping, string standbys)
     {
-        var stage = new RosterStage("ABC", disks: "ABCDE");
-        stage.Join(standbys);
-        var before = stage["A"].Core.LogPosition;
-        foreach (var name in RosterStage.Names(stopping))
+        var group = new VoterCluster("ABC", disks: "ABCDE");
+        group.Join(standbys);
+        var before = group["A"].Core.LogPosition;
+        foreach (var name in VoterCluster.Names(stopping))
         {
-            stage.Announce(name);
-            stage.Cluster.DeliverAll();
-            Assert.Equal(DeparturePhase.Final, stage[name].Core.Departure);
+            group.Announce(name);
+            group.Cluster.DeliverAll();
+            Assert.Equal(DeparturePhase.Final, group[name].Core.Departure);
         }
 
-        Assert.Equal(before, stage["A"].Core.LogPosition);
+        Assert.Equal(before, group["A"].Core.LogPosition);
     }
 
     [Fact]
     public void A_voter_does_not_wait_for_a_group_without_a_quorum()
     {
-        var stage = new RosterStage("ABC");
-        stage.Join("D");
-        stage.Cluster.Crash("A");
-        stage.Cluster.Crash("C");
-        stage.Announce("B");
-        Assert.Equal(DeparturePhase.Final, stage["B"].Core.Departure);
+        var group = new VoterCluster("ABC");
+        group.Join("D");
+        group.Cluster.Crash("A");
+        group.Cluster.Crash("C");
+        group.Announce("B");
+        Assert.Equal(DeparturePhase.Final, group["B"].Core.Departure);
     }
 
     [Fact]
     public void A_member_that_is_not_needed_waits_only_briefly_for_a_silent_leader()
     {
-        var stage = new RosterStage("ABC", disks: "ABC");
-        stage.Cluster.Cut("A", "B");
-        stage.Announce("B");
-        Assert.Equal(DeparturePhase.Announced, stage["B"].Core.Departure);
-        stage.Cluster.Pass("B", stage["B"].Settings.HeartbeatInterval / 2);
-        Assert.Equal(DeparturePhase.Final, stage["B"].Core.Departure);
+        var group = new VoterCluster("ABC", disks: "ABC");
+        group.Cluster.Cut("A", "B");
+        group.Announce("B");
+        Assert.Equal(DeparturePhase.Announced, group["B"].Core.Departure);
+        group.Cluster.Advance("B", group["B"].Settings.HeartbeatInterval / 2);
+        Assert.Equal(DeparturePhase.Final, group["B"].Core.Departure);
     }
 
     [Fact]
     public void A_leaving_member_is_not_named_as_the_successor()
     {
-        var stage = new RosterStage("ABCDE");
-        stage.Announce("BA");
-        stage.Depart("AB");
-        Assert.Equal("C", stage.Leader.Name);
-        Assert.Equal(2UL, stage.Leader.Core.Term.Value);
+        var group = new VoterCluster("ABCDE");
+        group.Announce("BA");
+        group.Depart("AB");
+        Assert.Equal("C", group.Leader.Name);
+        Assert.Equal(2UL, group.Leader.Core.Term.Value);
     }
 
     [Fact]
     public void Under_a_leader_of_an_earlier_version_voters_depart_one_at_a_time()
     {
-        var stage = new RosterStage("ABC", outdated: "ADE");
-        stage.Join("DE");
-        stage.Announce("CB");
-        stage.Cluster.DeliverAll();
-        foreach (var name in RosterStage.Names("BC"))
+        var group = new VoterCluster("ABC", outdated: "ADE");
+        group.Join("DE");
+        group.Announce("CB");
+        group.Cluster.DeliverAll();
+        foreach (var name in VoterCluster.Names("BC"))
         {
-            foreach (var node in stage.Cluster.Nodes.Where(static n => n.Core.Departure == DeparturePhase.Announced))
-                stage.Cluster.Pass(node.Name, node.Settings.HeartbeatInterval / 2);
-            Assert.Equal(name, Assert.Single(stage.Cluster.Nodes, static n => n.Core.Departure == DeparturePhase.Final).Name);
-            stage.Depart(name);
+            foreach (var node in group.Cluster.Nodes.Where(static n => n.Core.Departure == DeparturePhase.Announced))
+                group.Cluster.Advance(node.Name, node.Settings.HeartbeatInterval / 2);
+            Assert.Equal(name, Assert.Single(group.Cluster.Nodes, static n => n.Core.Departure == DeparturePhase.Final).Name);
+            group.Depart(name);
         }
 
-        Assert.Equal("ADE", stage.VoterSet);
-        Assert.All(stage.Cluster.Nodes, static n => Assert.Empty(n.Closes));
+        Assert.Equal("ADE", group.VoterSet);
+        Assert.All(group.Cluster.Nodes, static n => Assert.Empty(n.Closes));
     }
 
     [Fact]
     public void A_voter_that_holds_the_quorum_stays_until_the_last_member_stops()
     {
-        var stage = new RosterStage("ABC", static (_, s) => s with { HoldsQuorum = true });
-        stage.Announce("AB");
-        stage.Depart("A");
-        Assert.Equal(DeparturePhase.Announced, stage["B"].Core.Departure);
-        stage.AssertWritable();
-        stage.Announce("C");
-        stage.Depart("BC");
+        var group = new VoterCluster("ABC", static (_, s) => s with { HoldsQuorum = true });
+        group.Announce("AB");
+        group.Depart("A");
+        Assert.Equal(DeparturePhase.Announced, group["B"].Core.Departure);
+        group.AssertWritable();
+        group.Announce("C");
+        group.Depart("BC");
     }
 
     [Fact]
     public void An_unknown_step_is_a_protocol_violation()
     {
-        var stage = new RosterStage("ABC");
-        stage.Cluster.Inject("B", "A", [66, 3]);
-        stage.Cluster.DeliverAll();
-        Assert.Equal([(stage["B"].Peer, CloseCode.ProtocolViolation)], stage["A"].Closes);
+        var group = new VoterCluster("ABC");
+        group.Cluster.Inject("B", "A", [66, 3]);
+        group.Cluster.DeliverAll();
+        Assert.Equal([(group["B"].Peer, CloseCode.ProtocolViolation)], group["A"].Closes);
     }
 }

@@ -14,12 +14,12 @@ public sealed class ZoneTests
     [Theory, MemberData(nameof(StartOrders))]
     public void Five_members_in_three_zones_end_with_one_voter_in_each(string zones)
     {
-        var stage = new RosterStage("ABC", (name, s) => s with { Zone = ZoneOf(name[0]) });
-        stage.Join("D", zone: ZoneOf('D'));
-        stage.Join("E", zone: ZoneOf('E'));
-        Assert.Equal(["x", "y", "z"], stage.VoterSet.Select(ZoneOf).Order(StringComparer.Ordinal));
-        Assert.Equal(1UL, stage["A"].Core.Term.Value);
-        Assert.True(stage["A"].IsLeader);
+        var group = new VoterCluster("ABC", (name, s) => s with { Zone = ZoneOf(name[0]) });
+        group.Join("D", zone: ZoneOf('D'));
+        group.Join("E", zone: ZoneOf('E'));
+        Assert.Equal(["x", "y", "z"], group.VoterSet.Select(ZoneOf).Order(StringComparer.Ordinal));
+        Assert.Equal(1UL, group["A"].Core.Term.Value);
+        Assert.True(group["A"].IsLeader);
 
         string ZoneOf(char name) => zones[name - 'A'].ToString();
     }
@@ -28,23 +28,23 @@ public sealed class ZoneTests
     [InlineData(true), InlineData(false)]
     public void The_replacement_comes_from_the_zone_with_the_fewest_voters(bool isGraceful)
     {
-        var stage = new RosterStage("ABC", static (name, s) => s with { Zone = name });
-        stage.Join("D", zone: "A");
-        stage.Join("E", zone: "B");
+        var group = new VoterCluster("ABC", static (name, s) => s with { Zone = name });
+        group.Join("D", zone: "A");
+        group.Join("E", zone: "B");
         if (isGraceful)
-            stage.Announce("B");
+            group.Announce("B");
         else
-            stage.Cluster.Crash("B", departs: true);
-        stage.Cluster.DeliverAll();
-        Assert.Equal("ACE", stage.VoterSet);
-        Assert.Single(stage["A"].Events.OfType<RaftEvent.VoterRemoved>());
+            group.Cluster.Crash("B", departs: true);
+        group.Cluster.DeliverAll();
+        Assert.Equal("ACE", group.VoterSet);
+        Assert.Single(group["A"].Events.OfType<RaftEvent.VoterRemoved>());
     }
 
     [Fact]
     public void Two_zones_that_are_as_even_as_possible_are_left_alone()
     {
-        var stage = new RosterStage("ABC", static (name, s) => s with { Zone = name == "C" ? "y" : "x" });
-        stage.Join("D", zone: "y");
-        Assert.Equal(1UL, stage["A"].Core.LogPosition.Index.Value);
+        var group = new VoterCluster("ABC", static (name, s) => s with { Zone = name == "C" ? "y" : "x" });
+        group.Join("D", zone: "y");
+        Assert.Equal(1UL, group["A"].Core.LogPosition.Index.Value);
     }
 }

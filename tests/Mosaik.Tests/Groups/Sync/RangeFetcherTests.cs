@@ -13,7 +13,7 @@ public sealed class RangeFetcherTests
     private readonly RangeFetcher<string> _ranges = new(Limits);
 
     [Fact]
-    public void Parts_come_out_in_order_whatever_the_order_they_arrive_in()
+    public void Ranges_are_delivered_in_order_regardless_of_arrival_order()
     {
         _ranges.Begin(1, 31);
         for (ulong i = 0; i < 3; i++)
@@ -35,7 +35,7 @@ public sealed class RangeFetcherTests
     }
 
     [Fact]
-    public void What_a_short_answer_leaves_out_is_missing_again()
+    public void The_remainder_of_a_short_response_becomes_a_gap()
     {
         _ranges.Begin(0, 30);
         _ranges.AddRequest(Peers[0], 0, 10, default);
@@ -51,26 +51,26 @@ public sealed class RangeFetcherTests
     }
 
     [Fact]
-    public void Who_does_not_answer_is_late_and_rests_ever_longer()
+    public void An_unresponsive_source_times_out_and_backs_off()
     {
         _ranges.Begin(0, 100);
         var now = TimeSpan.Zero;
-        foreach (var rest in new[] { 5, 10, 20, 30, 30 })
+        foreach (var backoff in new[] { 5, 10, 20, 30, 30 })
         {
             _ranges.AddRequest(Peers[1], 0, 10, now);
             Assert.Equal(now + Limits.Timeout, _ranges.NextDeadline(now));
-            Assert.Empty(_ranges.LateSources(now + Limits.Timeout - TimeSpan.FromTicks(1)));
+            Assert.Empty(_ranges.TimedOutSources(now + Limits.Timeout - TimeSpan.FromTicks(1)));
             now += Limits.Timeout;
-            Assert.Equal([Peers[1]], _ranges.LateSources(now));
+            Assert.Equal([Peers[1]], _ranges.TimedOutSources(now));
             _ranges.SourceOf(Peers[1]).Fail(now);
-            _ranges.DropOpen(Peers[1]);
-            Assert.Equal(now + TimeSpan.FromSeconds(rest), _ranges.NextDeadline(now));
+            _ranges.DropInFlight(Peers[1]);
+            Assert.Equal(now + TimeSpan.FromSeconds(backoff), _ranges.NextDeadline(now));
             now = _ranges.NextDeadline(now);
         }
     }
 
     [Fact]
-    public void An_answer_gives_the_next_one_its_time()
+    public void A_response_restarts_the_timeout_of_the_next_request()
     {
         _ranges.Begin(0, 100);
         _ranges.AddRequest(Peers[0], 0, 10, default);
@@ -79,12 +79,12 @@ public sealed class RangeFetcherTests
         Arrive(Peers[0], 10);
         _ranges.SourceOf(Peers[0]).Succeed(10, 10, 100, now, now);
         Assert.Equal(now + Limits.Timeout, _ranges.NextDeadline(now));
-        _ranges.DropLate(Peers[0], TimeSpan.FromSeconds(5));
-        Assert.Equal(1, _ranges.OpenOf(Peers[0]));
+        _ranges.DropTimedOut(Peers[0], TimeSpan.FromSeconds(5));
+        Assert.Equal(1, _ranges.InFlightTo(Peers[0]));
     }
 
     [Fact]
-    public void Whatever_is_asked_arrives_or_is_dropped_everything_comes_out_once() =>
+    public void Every_range_is_delivered_once_under_random_requests_and_drops() =>
         Gen.Select(Gen.Int[0, 2], Gen.Int[0, 3], Gen.ULong[1, 12]).Array[1, 200].ForAll(steps =>
         {
             var parts = new RangeFetcher<string>(Limits);
@@ -95,8 +95,8 @@ public sealed class RangeFetcherTests
                 if (kind < 2 && parts.TryFindGap(out var start, out var end))
                     parts.AddRequest(Peers[peer], start, Math.Min(end, start + length), default);
                 else if (kind == 3)
-                    parts.DropOpen(Peers[peer]);
-                else if (parts.FindOpen(Peers[peer], static _ => true) is { } open)
+                    parts.DropInFlight(Peers[peer]);
+                else if (parts.FindInFlight(Peers[peer], static _ => true) is { } open)
                     open.Arrive("", Math.Min(open.End, open.Start + length));
                 while (parts.TryTake(out var range))
                 {
@@ -110,7 +110,7 @@ public sealed class RangeFetcherTests
 
     private void Arrive(PeerId source, ulong end)
     {
-        var range = _ranges.FindOpen(source, static _ => true);
+        var range = _ranges.FindInFlight(source, static _ => true);
         Assert.NotNull(range);
         range.Arrive("", end);
     }

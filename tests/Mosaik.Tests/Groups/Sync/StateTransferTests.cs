@@ -12,7 +12,7 @@ namespace Mosaik.Tests.Groups.Sync;
 public sealed class StateTransferTests : IDisposable
 {
     private static readonly GroupKey Key = GroupKey.FromSecret("transfer");
-    private static readonly ProtocolDefinition<int, string[]> Beginnings = new("/test/notes/1");
+    private static readonly ProtocolDefinition<int, string[]> PrefixProtocol = new("/test/notes/1");
 
     private readonly ListLogger _log = new();
     private SimulatedWorld _world = new();
@@ -20,28 +20,28 @@ public sealed class StateTransferTests : IDisposable
     public void Dispose() => _world.Dispose();
 
     [Theory, InlineData(false), InlineData(true)]
-    public void A_late_member_fetches_the_state_by_itself_and_misses_nothing_that_was_written_meanwhile(bool isMajority) => _world.Run(async () =>
+    public void A_joining_member_fetches_the_state_and_misses_no_concurrent_write(bool isMajority) => _world.Run(async () =>
     {
         var options = (isMajority ? GroupOptions.Replicas(3) : new GroupOptions()) with { RepeatableCalls = true };
-        var members = await FoundAsync(options);
+        var members = await BootstrapAsync(options);
         await members[0].Group.ExecuteOnceAsync("once", UniqueId.From("call"));
         await WriteAsync(members[0], 50);
         var late = await JoinAsync(options, async (_, _) => await WriteAsync(members[1], 5));
         await late.Group.When.Online();
         await late.Group.ExecuteOnceAsync("once", UniqueId.From("call"));
-        await AssertAlikeAsync([.. members, late], 106);
+        await AssertConvergedAsync([.. members, late], 106);
         Assert.Equal((1, 1), (late.Machine.Fetches, late.Machine.Loads));
     });
 
     [Theory, InlineData(false), InlineData(true)]
     public void A_fetch_that_fails_or_hangs_is_logged_and_another_member_is_asked(bool hangs) => _world.Run(async () =>
     {
-        var members = await FoundAsync(new GroupOptions());
+        var members = await BootstrapAsync(new GroupOptions());
         var late = await JoinAsync(
             new GroupOptions(),
             (fetch, _) => fetch > 1 ? Task.CompletedTask : hangs ? new TaskCompletionSource().Task : throw new IOException("gone"));
         await late.Group.When.Online();
-        await AssertAlikeAsync([.. members, late], 50);
+        await AssertConvergedAsync([.. members, late], 50);
         Assert.Equal((2, 1), (late.Machine.Sources.Distinct().Count(), late.Machine.Loads));
         Assert.Single(_log.Lines, static line => line.Id == 4090);
     });
@@ -49,7 +49,7 @@ public sealed class StateTransferTests : IDisposable
     [Fact]
     public void A_fetch_is_cancelled_when_its_group_is_left() => _world.Run(async () =>
     {
-        await FoundAsync(new GroupOptions());
+        await BootstrapAsync(new GroupOptions());
         var token = CancellationToken.None;
         var late = await JoinAsync(new GroupOptions(), (_, stop) =>
         {
@@ -64,7 +64,7 @@ public sealed class StateTransferTests : IDisposable
     });
 
     [Fact]
-    public void States_end_alike_when_the_leader_dies_during_a_slow_fetch()
+    public void States_converge_when_the_leader_crashes_during_a_slow_fetch()
     {
         var seeds = int.TryParse(Environment.GetEnvironmentVariable("MOSAIK_TRANSFER_SEEDS"), out var count) ? count : 4;
         for (var seed = 0; seed < seeds; seed++)
@@ -75,7 +75,7 @@ public sealed class StateTransferTests : IDisposable
             var options = (seed % 2 == 0 ? GroupOptions.Replicas(3) : new GroupOptions()) with { RepeatableCalls = true };
             _world.Run(async () =>
             {
-                var members = await FoundAsync(options);
+                var members = await BootstrapAsync(options);
                 var late = await JoinAsync(options, (_, _) => _world.DelayAsync(TimeSpan.FromMilliseconds(random.Next(8000))));
                 await _world.DelayAsync(TimeSpan.FromMilliseconds(random.Next(4000)));
                 var leader = members.Single(static member => member.Group.IsLeader);
@@ -84,13 +84,13 @@ public sealed class StateTransferTests : IDisposable
                 for (var i = 0; i < 30; i++)
                     await members[i % 2].Group.ExecuteOnceAsync($"after {i}");
                 await late.Group.When.Online();
-                await AssertAlikeAsync([.. members, late], 80);
+                await AssertConvergedAsync([.. members, late], 80);
             });
         }
     }
 
     [Fact]
-    public void The_way_is_part_of_the_id_and_needs_snapshots() => _world.Run(async () =>
+    public void A_custom_transfer_changes_the_group_id_and_requires_snapshots() => _world.Run(async () =>
     {
         var member = await JoinAsync(new GroupOptions());
         Assert.NotEqual(member.Group.Id, member.Node.Groups.Join(Key, new Notes()).Id);
@@ -104,14 +104,14 @@ public sealed class StateTransferTests : IDisposable
             await member.Group.ExecuteAsync($"note {i}");
     }
 
-    private async Task AssertAlikeAsync(List<Member> members, int count)
+    private async Task AssertConvergedAsync(List<Member> members, int count)
     {
         await _world.DelayAsync(TimeSpan.FromSeconds(20));
         Assert.Equal(count, members[0].Machine.All.Count);
         Assert.All(members, member => Assert.Equal(members[0].Machine.All, member.Machine.All));
     }
 
-    private async Task<List<Member>> FoundAsync(GroupOptions options)
+    private async Task<List<Member>> BootstrapAsync(GroupOptions options)
     {
         List<Member> members = [await JoinAsync(options), await JoinAsync(options), await JoinAsync(options)];
         foreach (var member in members)
@@ -124,7 +124,7 @@ public sealed class StateTransferTests : IDisposable
     {
         var node = await _world.StartAsync("transfer", new NetworkOptions { LoggerFactory = _log });
         var machine = new FetchedNotes(node, beforeFetch);
-        node.Protocols.Listen(Beginnings, async (link, stop) => await link.SendAsync([.. machine.All.Take(await link.ReceiveAsync(stop))], stop));
+        node.Protocols.Listen(PrefixProtocol, async (link, stop) => await link.SendAsync([.. machine.All.Take(await link.ReceiveAsync(stop))], stop));
         return new Member(node, machine, node.Groups.Join(Key, machine, options));
     }
 
@@ -165,7 +165,7 @@ public sealed class StateTransferTests : IDisposable
         {
             Sources.Add(source);
             await (beforeFetch?.Invoke(Fetches, cancellationToken) ?? Task.CompletedTask);
-            await using var link = await node.Protocols.DialAsync(Beginnings, source, null, cancellationToken);
+            await using var link = await node.Protocols.DialAsync(PrefixProtocol, source, null, cancellationToken);
             await link.SendAsync(BitConverter.ToInt32(offer.Span), cancellationToken);
             return [.. (await link.ReceiveAsync(cancellationToken)).Select(static note => (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(note))];
         }

@@ -36,7 +36,7 @@ public sealed class HomeRelaysTests
     }
 
     [Fact]
-    public void One_slow_answer_is_no_reason()
+    public void One_slow_probe_does_not_change_the_home_relay()
     {
         Round(10, 20, 30);
         Round(10, 20, 30);
@@ -48,7 +48,7 @@ public sealed class HomeRelaysTests
     }
 
     [Fact]
-    public void Two_failures_in_a_row_give_a_relay_up()
+    public void A_relay_is_dropped_after_two_consecutive_failures()
     {
         Round(10, 20, 30);
         Round(null, 20, 30);

@@ -17,13 +17,13 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
     private SimulationScheduler Scheduler => scheduler;
 
     /// <summary>How long a connection takes to close.</summary>
-    public TimeSpan Farewell { get; set; }
+    public TimeSpan CloseDelay { get; set; }
 
     /// <summary>The STUN port that relays advertise, or null for none.</summary>
     public int? AddressPort { get; init; }
 
     /// <summary>Ids that were ever connected to a relay.</summary>
-    public IEnumerable<PeerId> VisitorsOf(string url) => _relays[url].Visitors;
+    public IEnumerable<PeerId> ClientsOf(string url) => _relays[url].Clients;
 
     /// <summary>Datagrams a relay has forwarded.</summary>
     public long ForwardedBy(string url) => _relays[url].Forwarded;
@@ -32,7 +32,7 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
     public int OpenTo(string url) => _relays[url].Connections.Count;
 
     /// <summary>The number of network-change notifications that a relay's connections received.</summary>
-    public int DoubtsAbout(string url) => _relays[url].Doubts;
+    public int NetworkChangesOf(string url) => _relays[url].NetworkChanges;
 
     /// <summary>Starts or restarts a relay.</summary>
     public void Start(string url, double milliseconds = 5)
@@ -91,11 +91,11 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
 
         public long Forwarded { get; set; }
 
-        public int Doubts { get; set; }
+        public int NetworkChanges { get; set; }
 
         public List<Connection> Connections { get; } = [];
 
-        public HashSet<PeerId> Visitors { get; } = [];
+        public HashSet<PeerId> Clients { get; } = [];
     }
 
     private sealed class Connection(MemoryRelays owner, Relay relay, PeerId id, IRelayListener listener) : IRelayConnection
@@ -110,13 +110,13 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
             if (_isClosed || IsConnected || !relay.IsUp)
                 return;
             IsConnected = true;
-            relay.Visitors.Add(id);
+            relay.Clients.Add(id);
             listener.OnStateChanged();
             while (_waiting.TryDequeue(out var send))
                 send();
         });
 
-        public void OnNetworkChanged() => relay.Doubts++;
+        public void OnNetworkChanged() => relay.NetworkChanges++;
 
         public void Break()
         {
@@ -149,8 +149,8 @@ internal sealed class MemoryRelays(SimulationScheduler scheduler) : IRelayNetwor
             _isClosed = true;
             IsConnected = false;
             relay.Connections.Remove(this);
-            if (owner.Farewell > TimeSpan.Zero)
-                await new Signal(owner.Scheduler, owner.Scheduler.TimeProvider).WaitAsync(owner.Farewell);
+            if (owner.CloseDelay > TimeSpan.Zero)
+                await new Signal(owner.Scheduler, owner.Scheduler.TimeProvider).WaitAsync(owner.CloseDelay);
         }
 
         private PeerId Id => id;

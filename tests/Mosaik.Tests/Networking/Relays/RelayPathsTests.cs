@@ -12,7 +12,7 @@ namespace Mosaik.Tests.Networking.Relays;
 public sealed class RelayPathsTests
 {
     [Fact]
-    public void All_connections_hear_of_another_network_and_not_of_a_relay_that_is_lost()
+    public void Relay_connections_are_notified_of_a_network_change_but_not_of_a_lost_relay()
     {
         var scheduler = new SimulationScheduler();
         var relays = new MemoryRelays(scheduler);
@@ -25,19 +25,19 @@ public sealed class RelayPathsTests
                 paths.Start();
                 await Task.Delay(TimeSpan.FromSeconds(1), scheduler.TimeProvider);
                 paths.OnNetworkChanged();
-                Assert.Equal((1, 1), (relays.DoubtsAbout(First), relays.DoubtsAbout(Second)));
+                Assert.Equal((1, 1), (relays.NetworkChangesOf(First), relays.NetworkChangesOf(Second)));
                 relays.Stop(First);
                 await Task.Delay(TimeSpan.FromSeconds(1), scheduler.TimeProvider);
-                Assert.Equal((1, 1), (relays.DoubtsAbout(First), relays.DoubtsAbout(Second)));
+                Assert.Equal((1, 1), (relays.NetworkChangesOf(First), relays.NetworkChangesOf(Second)));
             },
             TimeSpan.FromMinutes(1));
     }
 
     [Fact]
-    public void Relays_are_left_all_at_once()
+    public void Relay_connections_close_concurrently()
     {
         var scheduler = new SimulationScheduler();
-        var relays = new MemoryRelays(scheduler) { Farewell = TimeSpan.FromSeconds(1) };
+        var relays = new MemoryRelays(scheduler) { CloseDelay = TimeSpan.FromSeconds(1) };
         relays.Start(First);
         relays.Start(Second, milliseconds: 10);
         scheduler.Run(
@@ -49,13 +49,13 @@ public sealed class RelayPathsTests
                 Assert.Equal((1, 1), (relays.OpenTo(First), relays.OpenTo(Second)));
                 var begin = scheduler.TimeProvider.GetTimestamp();
                 await paths.DisposeAsync();
-                Assert.Equal(relays.Farewell, scheduler.TimeProvider.GetElapsedTime(begin)); // virtual time
+                Assert.Equal(relays.CloseDelay, scheduler.TimeProvider.GetElapsedTime(begin)); // virtual time
             },
             TimeSpan.FromMinutes(1));
     }
 
     [Fact]
-    public void Who_uses_relays_alone_notices_another_network()
+    public void A_relay_only_node_detects_a_network_change()
     {
         var scheduler = new SimulationScheduler();
         var relays = new MemoryRelays(scheduler);
@@ -79,7 +79,7 @@ public sealed class RelayPathsTests
                 await Task.Delay(TimeSpan.FromSeconds(1), scheduler.TimeProvider);
                 Assert.NotNull(change);
                 change();
-                Assert.Equal(1, relays.DoubtsAbout(First));
+                Assert.Equal(1, relays.NetworkChangesOf(First));
                 Assert.Empty(transport.LocalAddresses);
             },
             TimeSpan.FromMinutes(1));

@@ -11,7 +11,7 @@ namespace Mosaik.Tests.Networking.Relays;
 /// <summary>Nodes with a real relay between them, on loopback and in real time.</summary>
 public sealed class RelayServerTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(2);
 
     [Fact]
     public async Task Nodes_without_a_port_talk_through_a_relay()
@@ -47,7 +47,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task A_private_relay_takes_nodes_that_know_its_token()
+    public async Task A_private_relay_admits_nodes_with_its_token()
     {
         await using var relay = await StartRelayAsync(token: "open sesame");
         await using var node = await StartNodeAsync(relay, relayOnly: true, token: "open sesame");
@@ -55,7 +55,7 @@ public sealed class RelayServerTests
     }
 
     [Fact]
-    public async Task A_relay_tells_a_node_where_it_is_seen()
+    public async Task A_relay_reports_the_observed_address_of_a_node()
     {
         await using var relay = await StartRelayAsync(addressPort: 0);
         await using var node = await StartNodeAsync(relay, relayOnly: false);
@@ -79,7 +79,7 @@ public sealed class RelayServerTests
             Relay = RelayMode.Custom(UrlOf(relay)),
             RelayToken = token,
             RelayOnly = relayOnly,
-            OnlineTimeout = Patience,
+            OnlineTimeout = StartTimeout,
         },
         n => [new EchoSubsystem(n)],
         TestContext.Current.CancellationToken);

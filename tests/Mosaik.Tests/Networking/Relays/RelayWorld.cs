@@ -45,7 +45,7 @@ internal sealed class RelayWorld : IDisposable
         Network.StartAsync(App, Options(relays, relayOnly), _ => [], default);
 
     /// <summary>No datagram passes between the hosts any more.</summary>
-    public void CutHosts() => Net.Links.Partition([_hosts[0].Address], [_hosts[1].Address]);
+    public void PartitionHosts() => Net.Links.Partition([_hosts[0].Address], [_hosts[1].Address]);
 
     /// <summary>Simulates a NAT rebinding, which changes the host's external port.</summary>
     public void Rebind(int host) => _hosts[host].Rebind();

@@ -17,7 +17,7 @@ public sealed class RelayedNodesTests
         await using var server = await world.StartServerAsync(One);
         await using var client = await world.StartAsync(One);
         Assert.Equal([First], server.Local.Address.Relays);
-        world.CutHosts();
+        world.PartitionHosts();
         await using var link = await OpenAsync(client, server.Local.Address);
         await EchoAsync(link, "hello");
         Assert.Equal(new TransportAddress.Relay(First), client.Local.PathTo(server.Local.Id));
@@ -38,7 +38,7 @@ public sealed class RelayedNodesTests
     });
 
     [Fact]
-    public void A_direct_way_is_taken_where_there_is_one() => Run(async world =>
+    public void A_direct_path_is_preferred() => Run(async world =>
     {
         world.Relays.Start(First, milliseconds: 0.01); // nearer than the peer itself
         await using var server = await world.StartServerAsync(One);
@@ -50,19 +50,19 @@ public sealed class RelayedNodesTests
     });
 
     [Fact]
-    public void The_relay_of_a_peer_is_used_whatever_the_own_ones_are_and_left_a_minute_after() => Run(async world =>
+    public void The_relay_of_a_peer_is_used_on_demand_and_closed_after_a_minute() => Run(async world =>
     {
         world.Relays.Start(First);
         world.Relays.Start(Second);
         await using var server = await world.StartServerAsync(RelayMode.Custom(Second));
         await using var client = await world.StartAsync(One);
-        world.CutHosts();
+        world.PartitionHosts();
         await using (var link = await OpenAsync(client, server.Local.Address))
             await EchoAsync(link, "hello");
         Assert.Equal(2, world.Relays.OpenTo(Second));
         await world.DelayAsync(70);
         Assert.Equal(1, world.Relays.OpenTo(Second)); // it is the server's home relay
-        Assert.DoesNotContain(server.Local.Id, world.Relays.VisitorsOf(First));
+        Assert.DoesNotContain(server.Local.Id, world.Relays.ClientsOf(First));
     });
 
     [Fact]
@@ -71,20 +71,20 @@ public sealed class RelayedNodesTests
         world.Relays.Start(First);
         await using var server = await world.StartServerAsync(One);
         await using var client = await world.StartAsync(RelayMode.Disabled);
-        world.CutHosts();
+        world.PartitionHosts();
         await Assert.ThrowsAsync<MosaikTimeoutException>(async () => await OpenAsync(client, server.Local.Address));
-        Assert.Equal([server.Local.Id], world.Relays.VisitorsOf(First));
+        Assert.Equal([server.Local.Id], world.Relays.ClientsOf(First));
         Assert.Empty(client.Local.Address.Relays);
     });
 
     [Fact]
-    public void A_dead_relay_cuts_nobody_off_where_there_is_another() => Run(async world =>
+    public void Nodes_stay_reachable_through_a_second_relay_when_one_fails() => Run(async world =>
     {
         world.Relays.Start(First, milliseconds: 5);
         world.Relays.Start(Second, milliseconds: 10);
         await using var server = await world.StartServerAsync(Two);
         await using var client = await world.StartAsync(Two);
-        world.CutHosts();
+        world.PartitionHosts();
         var address = server.Local.Address;
         Assert.Equal([First], address.Relays);
         await world.DelayAsync(1); // lets the standby relay connect

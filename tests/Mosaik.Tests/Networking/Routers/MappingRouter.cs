@@ -12,27 +12,27 @@ namespace Mosaik.Tests.Networking.Routers;
 /// </summary>
 internal sealed class MappingRouter(string? protocol)
 {
-    public static MappingTarget Place { get; } = new(IPAddress.Parse("192.168.1.1"), IPEndPoint.Parse("192.168.1.2:4433"), IPAddress.Parse("203.0.113.7"));
+    public static MappingTarget Target { get; } = new(IPAddress.Parse("192.168.1.1"), IPEndPoint.Parse("192.168.1.2:4433"), IPAddress.Parse("203.0.113.7"));
 
-    public PortMappingCore Core { get; } = new(Place, new SimulationRandom(1));
+    public PortMappingCore Core { get; } = new(Target, new SimulationRandom(1));
 
     public string? Protocol { get; set; } = protocol;
 
-    public IPAddress Address { get; set; } = Place.ObservedAddress;
+    public IPAddress Address { get; set; } = Target.ObservedAddress;
 
     /// <summary>The longest lease that the router grants, in seconds.</summary>
     public uint Lifetime { get; set; } = 7200;
 
     /// <summary>A port that is already mapped to another host.</summary>
-    public int Taken { get; set; }
+    public int OccupiedPort { get; set; }
 
     /// <summary>The ports that it forwards.</summary>
     public HashSet<int> Ports { get; } = [];
 
-    public List<RouterRequest> Asked { get; } = [];
+    public List<RouterRequest> Requests { get; } = [];
 
     /// <summary>Transforms each response before delivery.</summary>
-    public Func<byte[], byte[]> Change { get; set; } = static bytes => bytes;
+    public Func<byte[], byte[]> TransformResponse { get; set; } = static bytes => bytes;
 
     public TimeSpan Now { get; private set; }
 
@@ -42,12 +42,12 @@ internal sealed class MappingRouter(string? protocol)
         for (var count = 0; Core.GetRequest(Now) is { } question; count++)
         {
             Assert.True(count < 30, "it asks without end");
-            Asked.Add(question);
+            Requests.Add(question);
             if (question is RouterRequest.Http web && Answer(web) is var (status, body))
             {
-                Core.OnHttpResponse(Now, status, Encoding.UTF8.GetString(Change(Encoding.UTF8.GetBytes(body))));
+                Core.OnHttpResponse(Now, status, Encoding.UTF8.GetString(TransformResponse(Encoding.UTF8.GetBytes(body))));
             }
-            else if (question is not RouterRequest.Datagram datagram || Answer(datagram) is not { } answer || !Core.OnDatagram(Now, datagram.To[0], Change(answer)))
+            else if (question is not RouterRequest.Datagram datagram || Answer(datagram) is not { } answer || !Core.OnDatagram(Now, datagram.To[0], TransformResponse(answer)))
             {
                 Now += Core.RequestTimeout;
                 Core.OnNoResponse(Now);
@@ -88,10 +88,10 @@ internal sealed class MappingRouter(string? protocol)
         }
     }
 
-    private void Grant(ReadOnlySpan<byte> wishedPort, ReadOnlySpan<byte> wishedTime, Span<byte> grantedPort, Span<byte> grantedTime)
+    private void Grant(ReadOnlySpan<byte> requestedPort, ReadOnlySpan<byte> requestedTime, Span<byte> grantedPort, Span<byte> grantedTime)
     {
-        var (port, seconds) = (BinaryPrimitives.ReadUInt16BigEndian(wishedPort), Math.Min(Lifetime, BinaryPrimitives.ReadUInt32BigEndian(wishedTime)));
-        port = (ushort)(port == Taken ? port + 1 : port);
+        var (port, seconds) = (BinaryPrimitives.ReadUInt16BigEndian(requestedPort), Math.Min(Lifetime, BinaryPrimitives.ReadUInt32BigEndian(requestedTime)));
+        port = (ushort)(port == OccupiedPort ? port + 1 : port);
         if (seconds == 0)
             Ports.Clear();
         else
@@ -125,7 +125,7 @@ internal sealed class MappingRouter(string? protocol)
         {
             case "GetExternalIPAddress":
                 return (200, $"<s:Body><NewExternalIPAddress xmlns:dt=\"x\" dt:dt=\"string\">{Address}</NewExternalIPAddress></s:Body>");
-            case "AddPortMapping" when port == Taken || Lifetime == 0:
+            case "AddPortMapping" when port == OccupiedPort || Lifetime == 0:
                 return (500, $"<u:errorCode>{(Lifetime == 0 ? 725 : 718)}</u:errorCode>");
             case "AddPortMapping":
                 Assert.Equal(("192.168.1.2", 4433, 600), ((string?)call.Element("NewInternalClient"), (int?)call.Element("NewInternalPort"), (int?)call.Element("NewLeaseDuration")));

@@ -13,7 +13,7 @@ public sealed class PortMappingTests
     [Theory, MemberData(nameof(Protocols))]
     public void A_port_is_mapped_renewed_and_given_back(string protocol)
     {
-        var router = new MappingRouter(protocol) { Taken = 4433 };
+        var router = new MappingRouter(protocol) { OccupiedPort = 4433 };
         router.Exchange();
         var mapped = new IPEndPoint(router.Address, Assert.Single(router.Ports));
         Assert.Equal((mapped, protocol), (router.Core.Mapped, router.Core.Outcome));
@@ -37,17 +37,17 @@ public sealed class PortMappingTests
         router.Exchange();
         router.Core.Leave();
         router.Exchange();
-        string[] sent = [.. router.Asked.Cast<RouterRequest.Datagram>().Select(static d => Convert.ToHexStringLower(d.Bytes))];
+        string[] sent = [.. router.Requests.Cast<RouterRequest.Datagram>().Select(static d => Convert.ToHexStringLower(d.Bytes))];
         Assert.Matches("^0201 0000 00000258 0{20}ffffc0a80102 .{24} 11000000 1151 1151 0{20}ffff00000000$".Replace(" ", "", StringComparison.Ordinal), sent[0]);
         Assert.Equal(["0000", "000100001151115100000258", "000100001151000000000000"], sent[1..]);
     }
 
     [Fact]
-    public void A_router_that_says_nothing_is_asked_more_and_more_rarely()
+    public void A_silent_router_is_retried_with_backoff()
     {
         var router = new MappingRouter(null);
         router.Exchange();
-        Assert.Equal((9, "PCP: no answer; NAT-PMP: no answer; UPnP: no answer"), (router.Asked.Count, router.Core.Outcome));
+        Assert.Equal((9, "PCP: no answer; NAT-PMP: no answer; UPnP: no answer"), (router.Requests.Count, router.Core.Outcome));
         Assert.Equal([1, 2, 4, 8, 16, 30, 30], Enumerable.Range(0, 7).Select(_ => router.Next().TotalMinutes));
         router.Core.Leave();
         Assert.Null(router.Core.GetRequest(router.Now));
@@ -64,7 +64,7 @@ public sealed class PortMappingTests
     }
 
     [Theory, MemberData(nameof(Protocols))]
-    public void A_port_at_another_address_than_others_see_is_neither_told_nor_kept(string protocol)
+    public void A_mapping_that_differs_from_the_observed_address_is_released_and_not_published(string protocol)
     {
         var router = new MappingRouter(protocol) { Address = IPAddress.Parse("100.64.0.5") };
         router.Exchange();
@@ -78,7 +78,7 @@ public sealed class PortMappingTests
     }
 
     [Theory, InlineData("PCP", 1), InlineData("NAT-PMP", 0), InlineData("UPnP", 0)]
-    public void A_mapping_for_moments_or_for_ever_is_none(string protocol, uint seconds)
+    public void Very_short_and_permanent_leases_are_rejected(string protocol, uint seconds)
     {
         var router = new MappingRouter(protocol) { Lifetime = seconds };
         router.Exchange();
@@ -87,7 +87,7 @@ public sealed class PortMappingTests
     }
 
     [Fact]
-    public void Only_the_router_is_believed_and_only_about_this_mapping()
+    public void Responses_from_other_hosts_or_for_other_mappings_are_ignored()
     {
         var core = new MappingRouter(null).Core;
         var request = Assert.IsType<RouterRequest.Datagram>(core.GetRequest(TimeSpan.Zero));
@@ -104,24 +104,24 @@ public sealed class PortMappingTests
     [InlineData("http://192.168.1.1:5000/", "http://192.168.1.9/"), InlineData("http://192.168.1.1:5000/", "http://192.168.1.1@example.org/")]
     [InlineData("http://192.168.1.1:5000/", "https://192.168.1.1/"), InlineData("http://192.168.1.1:5000/", "/")]
     [InlineData("ip?a", "http://192.168.1.9/ip?a"), InlineData("ip?a", "//example.org/ip?a"), InlineData("ip?a", "file:///ip?a")]
-    public void No_request_goes_elsewhere_whatever_the_router_names(string honest, string named)
+    public void Urls_that_point_away_from_the_router_are_not_followed(string honest, string named)
     {
         // The router fails the test if it is asked with another host.
         var router = new MappingRouter("UPnP")
         {
-            Change = bytes => Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(bytes).Replace(honest, named, StringComparison.Ordinal)),
+            TransformResponse = bytes => Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(bytes).Replace(honest, named, StringComparison.Ordinal)),
         };
         router.Exchange();
         Assert.Null(router.Core.Mapped);
     }
 
     [Theory, InlineData("PCP", 100_000), InlineData("NAT-PMP", 100_000), InlineData("UPnP", 20_000)]
-    public void Changed_answers_end_in_a_port_at_the_known_address_or_in_none(string protocol, int answers)
+    public void Mutated_responses_yield_a_mapping_at_the_known_address_or_none(string protocol, int answers)
     {
         var random = new SimulationRandom(7);
         var router = new MappingRouter(protocol)
         {
-            Change = bytes =>
+            TransformResponse = bytes =>
             {
                 answers--;
                 for (var i = bytes.Length == 0 ? 0 : random.NextBelow(3); i > 0; i--)
@@ -132,7 +132,7 @@ public sealed class PortMappingTests
         router.Exchange();
         while (answers > 0)
         {
-            router.Asked.Clear();
+            router.Requests.Clear();
             Assert.InRange(router.Next(), TimeSpan.FromSeconds(5), PortMappingCore.MaxDelay);
             Assert.True(router.Core.Mapped is null || (router.Core.Mapped.Port > 0 && router.Core.Mapped.Address.Equals(router.Address)));
         }

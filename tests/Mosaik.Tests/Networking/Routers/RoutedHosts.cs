@@ -6,19 +6,19 @@ using Mosaik.Testing;
 namespace Mosaik.Tests.Networking.Routers;
 
 /// <summary>How a NAT assigns external ports.</summary>
-public enum Ports
+public enum PortAllocation
 {
     /// <summary>The socket's own port, for all destinations.</summary>
-    Kept,
+    Preserved,
 
     /// <summary>One random port, for all destinations.</summary>
-    Changed,
+    Remapped,
 
     /// <summary>A random port per destination.</summary>
-    Drawn,
+    Randomized,
 
     /// <summary>The next free port per destination.</summary>
-    Counted,
+    Sequential,
 }
 
 /// <summary>Simulates hosts behind port-restricted NATs, and a public STUN server, in virtual time.</summary>
@@ -35,7 +35,7 @@ internal sealed class RoutedHosts(SimulationScheduler scheduler, RandomSource ra
 
     public int OpenSockets => _sockets.Count;
 
-    public Router AddRouter(Ports ports)
+    public Router AddRouter(PortAllocation ports)
     {
         _routers.Add(new Router(IPAddress.Parse($"203.0.113.{_routers.Count + 1}"), ports));
         return _routers[^1];
@@ -58,7 +58,7 @@ internal sealed class RoutedHosts(SimulationScheduler scheduler, RandomSource ra
         var router = from.Router;
         if (to.Address.GetAddressBytes()[0] == 192)
         {
-            if (!router.KeepsHostsApart && _sockets.GetValueOrDefault(to)?.Router == router)
+            if (!router.IsolatesHosts && _sockets.GetValueOrDefault(to)?.Router == router)
                 After(Local, () => Deliver(from.LocalEndPoint, to, bytes));
             return;
         }
@@ -67,17 +67,17 @@ internal sealed class RoutedHosts(SimulationScheduler scheduler, RandomSource ra
         if (to.Equals(Stun))
         {
             var answer = new byte[StunBinding.MaxResponseLength];
-            After(2 * Far, () => LetIn(Stun, outside, answer[..StunBinding.Answer(answer, bytes, outside)]));
+            After(2 * Far, () => RouteInbound(Stun, outside, answer[..StunBinding.Answer(answer, bytes, outside)]));
         }
         else if (!to.Address.Equals(router.Address) || router.Hairpins)
         {
-            After(to.Address.Equals(router.Address) ? Local : Far, () => LetIn(outside, to, bytes));
+            After(to.Address.Equals(router.Address) ? Local : Far, () => RouteInbound(outside, to, bytes));
         }
     }
 
-    private void LetIn(IPEndPoint from, IPEndPoint to, byte[] bytes)
+    private void RouteInbound(IPEndPoint from, IPEndPoint to, byte[] bytes)
     {
-        if (_routers.Find(router => router.Address.Equals(to.Address))?.Ways.GetValueOrDefault((to.Port, from)) is { } inside)
+        if (_routers.Find(router => router.Address.Equals(to.Address))?.Mappings.GetValueOrDefault((to.Port, from)) is { } inside)
             Deliver(from, inside, bytes);
     }
 
@@ -90,7 +90,7 @@ internal sealed class RoutedHosts(SimulationScheduler scheduler, RandomSource ra
 
     private void After(TimeSpan delay, Action action) => scheduler.TimeProvider.CreateTimer(_ => action(), null, delay, Timeout.InfiniteTimeSpan);
 
-    internal sealed class Router(IPAddress address, Ports ports)
+    internal sealed class Router(IPAddress address, PortAllocation ports)
     {
         private readonly Dictionary<(IPEndPoint Inside, IPEndPoint? To), int> _ports = [];
         private readonly HashSet<int> _taken = [];
@@ -100,23 +100,23 @@ internal sealed class RoutedHosts(SimulationScheduler scheduler, RandomSource ra
         /// <summary>Whether datagrams from inside to the NAT's external address are looped back.</summary>
         public bool Hairpins { get; set; }
 
-        public bool KeepsHostsApart { get; set; }
+        public bool IsolatesHosts { get; set; }
 
         /// <summary>The NAT table: maps an external port and a permitted remote endpoint to the internal endpoint.</summary>
-        public Dictionary<(int Port, IPEndPoint Remote), IPEndPoint> Ways { get; } = [];
+        public Dictionary<(int Port, IPEndPoint Remote), IPEndPoint> Mappings { get; } = [];
 
         public IPEndPoint Translate(IPEndPoint inside, IPEndPoint to, RandomSource random)
         {
-            var key = (inside, ports is Ports.Drawn or Ports.Counted ? to : null);
+            var key = (inside, ports is PortAllocation.Randomized or PortAllocation.Sequential ? to : null);
             while (!_ports.ContainsKey(key))
             {
-                var port = ports switch { Ports.Kept => inside.Port, Ports.Counted => 65_400 + _taken.Count, _ => 1024 + random.NextBelow(64_512) };
+                var port = ports switch { PortAllocation.Preserved => inside.Port, PortAllocation.Sequential => 65_400 + _taken.Count, _ => 1024 + random.NextBelow(64_512) };
                 port = port > IPEndPoint.MaxPort ? port - 64_512 : port;
                 if (_taken.Add(port))
                     _ports.Add(key, port);
             }
 
-            Ways[(_ports[key], to)] = inside;
+            Mappings[(_ports[key], to)] = inside;
             return new IPEndPoint(address, _ports[key]);
         }
     }

@@ -19,8 +19,8 @@ public sealed class RoutedNodesTests
     private static readonly TransportAddress.Relay Relay = new($"http://{RoutedHosts.Stun.Address}/");
 
     [Theory]
-    [InlineData(Ports.Kept, Ports.Drawn), InlineData(Ports.Drawn, Ports.Kept), InlineData(Ports.Kept, Ports.Counted), InlineData(Ports.Drawn, Ports.Changed)]
-    public void With_one_symmetric_router_a_port_is_guessed_within_two_seconds(Ports ofDialler, Ports ofAcceptor)
+    [InlineData(PortAllocation.Preserved, PortAllocation.Randomized), InlineData(PortAllocation.Randomized, PortAllocation.Preserved), InlineData(PortAllocation.Preserved, PortAllocation.Sequential), InlineData(PortAllocation.Randomized, PortAllocation.Remapped)]
+    public void With_one_symmetric_router_a_port_is_guessed_within_two_seconds(PortAllocation ofDialler, PortAllocation ofAcceptor)
     {
         for (var seed = 1ul; seed <= 3; seed++)
         {
@@ -39,8 +39,8 @@ public sealed class RoutedNodesTests
     [Fact]
     public void The_guessed_port_serves_all_connections_of_the_two_and_is_closed_after_the_last() => World.Run(1, async world =>
     {
-        await using var steady = await world.StartAsync(world.Hosts.AddRouter(Ports.Kept));
-        var symmetric = world.Hosts.AddRouter(Ports.Drawn);
+        await using var steady = await world.StartAsync(world.Hosts.AddRouter(PortAllocation.Preserved));
+        var symmetric = world.Hosts.AddRouter(PortAllocation.Randomized);
         await using var varying = await world.StartAsync(symmetric);
         for (var round = 1; round <= 2; round++)
         {
@@ -54,7 +54,7 @@ public sealed class RoutedNodesTests
                 await world.DelayAsync(100);
                 foreach (var link in (Link[])[.. dials, later])
                     await world.AssertDirectAsync(link);
-                Assert.InRange(symmetric.Ways.Count, round * GuessOffer.Ports, (round * GuessOffer.Ports) + 10);
+                Assert.InRange(symmetric.Mappings.Count, round * GuessOffer.Ports, (round * GuessOffer.Ports) + 10);
             }
 
             await world.DelayAsync(100);
@@ -63,10 +63,10 @@ public sealed class RoutedNodesTests
     });
 
     [Fact]
-    public void Who_cannot_tell_which_router_is_the_symmetric_one_tries_both() => World.Run(1, async world =>
+    public void Both_roles_are_tried_if_it_is_unknown_which_NAT_is_symmetric() => World.Run(1, async world =>
     {
-        await using var client = await world.StartAsync(world.Hosts.AddRouter(Ports.Changed));
-        await using var server = await world.StartAsync(world.Hosts.AddRouter(Ports.Drawn));
+        await using var client = await world.StartAsync(world.Hosts.AddRouter(PortAllocation.Remapped));
+        await using var server = await world.StartAsync(world.Hosts.AddRouter(PortAllocation.Randomized));
         await using var link = await DialAsync(client, server);
         await world.DelayAsync(60);
         await world.AssertDirectAsync(link);
@@ -75,35 +75,35 @@ public sealed class RoutedNodesTests
     [Fact]
     public void Between_two_symmetric_routers_attempts_become_rare() => World.Run(1, async world =>
     {
-        var (first, second) = (world.Hosts.AddRouter(Ports.Drawn), world.Hosts.AddRouter(Ports.Drawn));
+        var (first, second) = (world.Hosts.AddRouter(PortAllocation.Randomized), world.Hosts.AddRouter(PortAllocation.Randomized));
         await using var client = await world.StartAsync(first);
         await using var server = await world.StartAsync(second);
         await using var link = await DialAsync(client, server);
         await world.DelayAsync(900);
         await EchoAsync(link, "through the relay");
         Assert.Equal(Relay, client.Local.PathTo(server.Local.Id));
-        Assert.InRange(first.Ways.Count + second.Ways.Count, GuessOffer.Guesses, 4 * (GuessOffer.Guesses + GuessOffer.Ports + 10));
+        Assert.InRange(first.Mappings.Count + second.Mappings.Count, GuessOffer.Guesses, 4 * (GuessOffer.Guesses + GuessOffer.Ports + 10));
         Assert.Equal(2, world.Hosts.OpenSockets);
     });
 
-    [Theory, InlineData(Ports.Kept, true, true), InlineData(Ports.Drawn, false, true), InlineData(Ports.Drawn, true, false)]
-    public void Nothing_is_guessed_without_need_or_when_one_end_has_it_off(Ports ofAcceptor, bool diallerGuesses, bool acceptorGuesses) => World.Run(1, async world =>
+    [Theory, InlineData(PortAllocation.Preserved, true, true), InlineData(PortAllocation.Randomized, false, true), InlineData(PortAllocation.Randomized, true, false)]
+    public void Nothing_is_guessed_without_need_or_when_one_end_has_it_off(PortAllocation ofAcceptor, bool diallerGuesses, bool acceptorGuesses) => World.Run(1, async world =>
     {
-        var (first, second) = (world.Hosts.AddRouter(Ports.Kept), world.Hosts.AddRouter(ofAcceptor));
+        var (first, second) = (world.Hosts.AddRouter(PortAllocation.Preserved), world.Hosts.AddRouter(ofAcceptor));
         await using var client = await world.StartAsync(first, diallerGuesses);
         await using var server = await world.StartAsync(second, acceptorGuesses);
         await using var link = await DialAsync(client, server);
         await world.DelayAsync(60);
         await EchoAsync(link, "still there");
-        Assert.InRange(first.Ways.Count + second.Ways.Count, 1, 10);
-        Assert.Equal(ofAcceptor == Ports.Kept, client.Local.PathTo(server.Local.Id) is TransportAddress.Ip);
+        Assert.InRange(first.Mappings.Count + second.Mappings.Count, 1, 10);
+        Assert.Equal(ofAcceptor == PortAllocation.Preserved, client.Local.PathTo(server.Local.Id) is TransportAddress.Ip);
     });
 
     [Theory, InlineData(false, "198.51.100.77", false), InlineData(true, "10.0.0.7", false), InlineData(true, "198.51.100.77", true)]
     public void Guesses_go_out_for_a_connected_peer_and_to_a_public_address_only(bool isConnected, string named, bool guesses) => World.Run(1, async world =>
     {
-        var router = world.Hosts.AddRouter(Ports.Kept);
-        await using var client = await world.StartAsync(world.Hosts.AddRouter(Ports.Kept));
+        var router = world.Hosts.AddRouter(PortAllocation.Preserved);
+        await using var client = await world.StartAsync(world.Hosts.AddRouter(PortAllocation.Preserved));
         await using var server = await world.StartAsync(router);
         await using var link = isConnected ? await DialAsync(client, server) : null;
         await world.DelayAsync(1);
@@ -111,15 +111,15 @@ public sealed class RoutedNodesTests
         var stream = await connection.OpenStreamAsync(TransportStreamDirection.Bidirectional);
         await stream.WriteAsync((byte[])[.. new GuessOffer(new NatObservation(new(IPAddress.Parse(named), 5), NatBehavior.Symmetric), 0).Write(), 0]);
         await connection.WaitClosedAsync();
-        Assert.InRange(router.Ways.Count - (guesses ? GuessOffer.Guesses : 0), 1, 10);
+        Assert.InRange(router.Mappings.Count - (guesses ? GuessOffer.Guesses : 0), 1, 10);
     });
 
     [Theory]
     [InlineData(true, false, "192.168.1.2:"), InlineData(false, false, "192.168.1.2:"), InlineData(true, true, "203.0.113.1:"), InlineData(false, true, "http:")]
-    public void Two_behind_one_router_take_the_shortest_way_that_it_allows(bool hairpins, bool keepsHostsApart, string path) => World.Run(1, async world =>
+    public void Nodes_behind_one_NAT_use_the_shortest_path_it_allows(bool hairpins, bool keepsHostsApart, string path) => World.Run(1, async world =>
     {
-        var router = world.Hosts.AddRouter(Ports.Kept);
-        (router.Hairpins, router.KeepsHostsApart) = (hairpins, keepsHostsApart);
+        var router = world.Hosts.AddRouter(PortAllocation.Preserved);
+        (router.Hairpins, router.IsolatesHosts) = (hairpins, keepsHostsApart);
         await using var client = await world.StartAsync(router);
         await using var server = await world.StartAsync(router);
         await using var link = await DialAsync(client, server);
@@ -131,7 +131,7 @@ public sealed class RoutedNodesTests
         }
 
         Assert.Contains(server.Local.Address.EndPoints, at => at.Address.Equals(router.Address));
-        Assert.InRange(router.Ways.Count, 1, 10);
+        Assert.InRange(router.Mappings.Count, 1, 10);
     });
 
     private static async Task<Link> DialAsync(Network from, Network to)

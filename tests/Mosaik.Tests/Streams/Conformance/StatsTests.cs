@@ -6,47 +6,47 @@ namespace Mosaik.Tests.Streams.Conformance;
 public abstract class StatsTests : ConformanceTests
 {
     [Fact]
-    public Task Producer() => PlayAsync(async stage =>
+    public Task Producer() => RunAsync(async harness =>
     {
-        var nodes = await stage.StartManyAsync(3);
+        var nodes = await harness.StartManyAsync(3);
         var producer = nodes[0].Streams.Produce<Data1>();
         Assert.Empty(producer.Consumers);
-        await stage.DiscoverAllAsync(nodes);
+        await harness.DiscoverAllAsync(nodes);
         var c1 = nodes[1].Streams.Consume<Data1>();
-        await stage.SubscribedAsync(c1);
-        await stage.SubscribedAsync(producer);
+        await harness.SubscribedAsync(c1);
+        await harness.SubscribedAsync(producer);
         var (at1, here1) = (Assert.Single(c1.Producers), Assert.Single(producer.Consumers));
         AssertStats(0, 0, at1, here1);
-        await stage.WithinAsync(producer.SendAsync(new Data1("test")));
-        Assert.Equal("test", (await stage.ReceiveAsync(c1)).Value);
+        await harness.WithinAsync(producer.SendAsync(new Data1("test")));
+        Assert.Equal("test", (await harness.ReceiveAsync(c1)).Value);
         AssertStats(1, 5, at1, here1);
         var c2 = nodes[2].Streams.Consume<Data1>();
-        await stage.SubscribedAsync(c2);
-        await stage.SubscribedAsync(producer, count: 2);
-        await stage.WithinAsync(producer.SendAsync(new Data1("data2")));
-        Assert.Equal("data2", (await stage.ReceiveAsync(c1)).Value);
-        Assert.Equal("data2", (await stage.ReceiveAsync(c2)).Value);
+        await harness.SubscribedAsync(c2);
+        await harness.SubscribedAsync(producer, count: 2);
+        await harness.WithinAsync(producer.SendAsync(new Data1("data2")));
+        Assert.Equal("data2", (await harness.ReceiveAsync(c1)).Value);
+        Assert.Equal("data2", (await harness.ReceiveAsync(c2)).Value);
         AssertStats(2, 11, at1, here1);
         AssertStats(1, 6, Assert.Single(c2.Producers), producer.Consumers.Single(c => c.ConsumerId == nodes[2].Local.Id));
     });
 
     [Fact]
-    public Task Consumer() => PlayAsync(async stage =>
+    public Task Consumer() => RunAsync(async harness =>
     {
-        var nodes = await stage.StartManyAsync(3);
+        var nodes = await harness.StartManyAsync(3);
         var consumer = nodes[0].Streams.Consume<Data1>();
-        await stage.DiscoverAllAsync(nodes);
+        await harness.DiscoverAllAsync(nodes);
         Assert.Empty(consumer.Producers);
         Assert.Null(consumer.Stats.Uptime);
         var p1 = nodes[1].Streams.Produce<Data1>();
-        await stage.DialAsync(nodes[0], nodes[1]);
-        await stage.SubscribedAsync(consumer, 2);
+        await harness.DialAsync(nodes[0], nodes[1]);
+        await harness.SubscribedAsync(consumer, 2);
         AssertStats(0, 0, Assert.Single(consumer.Producers));
         await SendAsync(p1, "hello");
         AssertStats(1, 6, Assert.Single(consumer.Producers));
         var p2 = nodes[2].Streams.Produce<Data1>();
-        await stage.DialAsync(nodes[0], nodes[2]);
-        await stage.SubscribedAsync(consumer, 2, 2);
+        await harness.DialAsync(nodes[0], nodes[2]);
+        await harness.SubscribedAsync(consumer, 2, 2);
         await SendAsync(p2, "world");
         var (from1, from2) = (From(nodes[1]), From(nodes[2]));
         AssertStats(1, 6, from1, from2);
@@ -60,8 +60,8 @@ public abstract class StatsTests : ConformanceTests
 
         async Task SendAsync(Producer<Data1> producer, string text)
         {
-            await stage.WithinAsync(producer.SendAsync(new Data1(text)), 2);
-            Assert.Equal(text, (await stage.ReceiveAsync(consumer, 2)).Value);
+            await harness.WithinAsync(producer.SendAsync(new Data1(text)), 2);
+            Assert.Equal(text, (await harness.ReceiveAsync(consumer, 2)).Value);
         }
     });
 
@@ -74,10 +74,10 @@ public abstract class StatsTests : ConformanceTests
 
 public sealed class StatsVirtualTests : StatsTests
 {
-    internal override Task PlayAsync(Func<Stage, Task> test) => PlayVirtuallyAsync(test);
+    internal override Task RunAsync(Func<ConformanceHarness, Task> test) => RunInVirtualTimeAsync(test);
 }
 
 public sealed class StatsUdpTests : StatsTests
 {
-    internal override Task PlayAsync(Func<Stage, Task> test) => PlayOnUdpAsync(test);
+    internal override Task RunAsync(Func<ConformanceHarness, Task> test) => RunOverUdpAsync(test);
 }

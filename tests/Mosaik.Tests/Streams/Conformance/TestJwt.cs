@@ -20,7 +20,7 @@ internal sealed class TestJwt(byte[] key, string issuer, TimeProvider? clock = n
 
     public UniqueId Signature => UniqueId.Hash(key);
 
-    public int Asked { get; private set; }
+    public int ValidationCount { get; private set; }
 
     public Ticket Issue(PeerId subject, DateTimeOffset expiry)
     {
@@ -32,7 +32,7 @@ internal sealed class TestJwt(byte[] key, string issuer, TimeProvider? clock = n
 
     public bool TryValidate(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration)
     {
-        Asked++;
+        ValidationCount++;
         expiration = default;
         var parts = Encoding.ASCII.GetString(ticket).Split('.');
         if (parts.Length != 3)

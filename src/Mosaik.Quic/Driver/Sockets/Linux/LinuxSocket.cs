@@ -14,7 +14,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     private const int MessagesPerCall = 4;
     private const int MaxErrorsPerCall = 64;
     private const int MaxSendAttempts = 4;
-    private const int QuotedBytes = 32;
+    private const int RejectedDatagramBytes = 32;
 
     private Action<ReadOnlySpan<byte>>? _onPortClosed;
     private Ecn _currentEcn;
@@ -55,8 +55,8 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
         var controls = stackalloc byte[MessagesPerCall * ControlLayout.BufferLength];
         var vectors = stackalloc LinuxCalls.IoVector[MessagesPerCall];
         var messages = stackalloc LinuxCalls.ReceivedMessage[MessagesPerCall];
-        var offered = Math.Min(buffers.Length, MessagesPerCall);
-        for (var i = 0; i < offered; i++)
+        var bufferCount = Math.Min(buffers.Length, MessagesPerCall);
+        for (var i = 0; i < bufferCount; i++)
         {
             vectors[i].Base = AddressOf(buffers[i]);
             vectors[i].Length = (nuint)buffers[i].Buffer.Length;
@@ -72,7 +72,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
         }
 
         var received = LinuxCalls.ReceiveMessages(
-            Socket.SafeHandle, messages, (uint)offered, mayWait ? LinuxCalls.FlagWaitForOne : LinuxCalls.FlagDontWait, null);
+            Socket.SafeHandle, messages, (uint)bufferCount, mayWait ? LinuxCalls.FlagWaitForOne : LinuxCalls.FlagDontWait, null);
         if (received < 0)
         {
             var errno = Marshal.GetLastPInvokeError();
@@ -147,9 +147,9 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
     /// </summary>
     private void DrainErrors()
     {
-        var quoted = stackalloc byte[QuotedBytes];
+        var rejectedDatagram = stackalloc byte[RejectedDatagramBytes];
         var control = stackalloc byte[ControlLayout.BufferLength];
-        var vector = new LinuxCalls.IoVector { Base = quoted, Length = QuotedBytes };
+        var vector = new LinuxCalls.IoVector { Base = rejectedDatagram, Length = RejectedDatagramBytes };
         for (var i = 0; i < MaxErrorsPerCall && _onPortClosed is not null; i++)
         {
             var message = new LinuxCalls.ReceivedMessage
@@ -159,7 +159,7 @@ internal sealed unsafe class LinuxSocket(Socket socket) : MessageSocket(socket, 
             if (LinuxCalls.ReceiveMessages(Socket.SafeHandle, &message, 1, LinuxCalls.FlagErrorQueue | LinuxCalls.FlagDontWait, null) <= 0)
                 return;
             if (LinuxMessages.IsPortUnreachable(new ReadOnlySpan<byte>(control, (int)message.Header.ControlLength)))
-                _onPortClosed(new ReadOnlySpan<byte>(quoted, (int)Math.Min(message.Length, QuotedBytes)));
+                _onPortClosed(new ReadOnlySpan<byte>(rejectedDatagram, (int)Math.Min(message.Length, RejectedDatagramBytes)));
         }
     }
 

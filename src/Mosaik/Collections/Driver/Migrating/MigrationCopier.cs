@@ -27,7 +27,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         try
         {
             var commands = plan.Prepare(migration.Convert(source), scratch(), target.Options.MaxCommandBytes);
-            target.Group.Quota.RequireRoomFor(commands.Sum(static command => (long)command.Length + CollectionCore.MaxItemOverhead));
+            target.Group.Quota.RequireCapacityFor(commands.Sum(static command => (long)command.Length + CollectionCore.MaxItemOverhead));
             return commands;
         }
         catch (QuotaExceededException error)
@@ -47,8 +47,8 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     public async Task<int?> CopyAsync(CollectionReader source, Register<string> register, CancellationToken stop)
     {
         var term = target.Group.When.Status.Current.Core.Term;
-        var seen = await register.GetAsync(stop).ConfigureAwait(false);
-        var record = seen.HasValue ? MigrationRecord.Parse(seen.Value) : null;
+        var storedRecord = await register.GetAsync(stop).ConfigureAwait(false);
+        var record = storedRecord.HasValue ? MigrationRecord.Parse(storedRecord.Value) : null;
         if (!await IsLeaderInTermAsync(term, stop).ConfigureAwait(false) || (record is { IsComplete: true } && target.State.Revision >= record.TargetRevision))
             return null;
         await source.CatchUpAsync(stop).ConfigureAwait(false);
@@ -64,7 +64,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
                     + (IsTargetRestored ? "or set IgnoreLateWrites to keep the restored collection as it is" : "or remove the declaration"));
             }
 
-            await CompleteWithoutCopyAsync(state, isCopy, register, seen, stop).ConfigureAwait(false);
+            await CompleteWithoutCopyAsync(state, isCopy, register, storedRecord, stop).ConfigureAwait(false);
             return null;
         }
 
@@ -74,18 +74,18 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         if (target.Custom is IFeatureLevels<byte[]> levels && commands.Count > 0)
             await target.Group.ActivateFeatureLevelAsync(commands.Max(command => levels.GetFeatureLevel(command, CommandCodec.Instance)), stop).ConfigureAwait(false);
         var digest = MigrationPlan.DigestOf(commands);
-        var copied = record is { IsComplete: false } ? record.Digest : MigrationRecord.NoDigest;
+        var copiedDigest = record is { IsComplete: false } ? record.Digest : MigrationRecord.NoDigest;
 
         // Writing this term to the progress record fences off earlier leaders, whose next compare-exchange fails. Then check leadership
         // again, in case this node has just overwritten a later leader's record.
-        if (!source.State.HasItemsOf(state)
-            || !await TryRecordAsync(new MigrationRecord(IsComplete: false, term.Value, copied)).ConfigureAwait(false)
+        if (!source.State.HasSameItemsAs(state)
+            || !await TryRecordAsync(new MigrationRecord(IsComplete: false, term.Value, copiedDigest)).ConfigureAwait(false)
             || !await IsLeaderInTermAsync(term, stop).ConfigureAwait(false))
         {
             return null;
         }
 
-        if (copied != digest)
+        if (copiedDigest != digest)
         {
             await ClearAsync(term, stop).ConfigureAwait(false);
             if (!await TryRecordAsync(new MigrationRecord(IsComplete: false, term.Value, digest)).ConfigureAwait(false))
@@ -95,32 +95,32 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         await WriteAsync(commands, term, stop).ConfigureAwait(false);
         var complete = new MigrationRecord(IsComplete: true, term.Value, MigrationPlan.DigestOf(state), state.Revision, target.State.Revision) { IsFenced = isSealed };
         await source.CatchUpAsync(stop).ConfigureAwait(false);
-        return source.State.HasItemsOf(state) && await TryRecordAsync(complete).ConfigureAwait(false) ? commands.Count : null;
+        return source.State.HasSameItemsAs(state) && await TryRecordAsync(complete).ConfigureAwait(false) ? commands.Count : null;
 
         async Task<bool> TryRecordAsync(MigrationRecord next)
         {
-            var (expected, replacement) = (seen, new Optional<string>(next.Encode()));
-            seen = replacement;
+            var (expected, replacement) = (storedRecord, new Optional<string>(next.Encode()));
+            storedRecord = replacement;
             return await register.TryCompareExchangeAsync(expected, replacement, stop).ConfigureAwait(false);
         }
     }
 
     /// <summary>Marks the migration as complete when the target is already in use but the progress record has been lost.</summary>
-    public async Task AdoptAsync(CollectionReader source, Register<string> register, CancellationToken stop)
+    public async Task RestoreRecordAsync(CollectionReader source, Register<string> register, CancellationToken stop)
     {
-        var seen = await register.GetAsync(stop).ConfigureAwait(false);
-        if (seen.HasValue && MigrationRecord.Parse(seen.Value).IsComplete)
+        var storedRecord = await register.GetAsync(stop).ConfigureAwait(false);
+        if (storedRecord.HasValue && MigrationRecord.Parse(storedRecord.Value).IsComplete)
             return;
         await source.CatchUpAsync(stop).ConfigureAwait(false);
-        await CompleteWithoutCopyAsync(source.State, isCopy: false, register, seen, stop).ConfigureAwait(false);
+        await CompleteWithoutCopyAsync(source.State, isCopy: false, register, storedRecord, stop).ConfigureAwait(false);
     }
 
     /// <summary>Keeps the target as it is. Unless it is known to be a copy of the source, the source's items count as late writes.</summary>
-    private async Task CompleteWithoutCopyAsync(CollectionState source, bool isCopy, Register<string> register, Optional<string> seen, CancellationToken stop)
+    private async Task CompleteWithoutCopyAsync(CollectionState source, bool isCopy, Register<string> register, Optional<string> storedRecord, CancellationToken stop)
     {
         var digest = isCopy || source.Items.Count == 0 ? MigrationPlan.DigestOf(source) : MigrationRecord.NoDigest;
         var record = new MigrationRecord(IsComplete: true, Term: 0, digest, source.Revision, target.State.Revision) { IsFenced = isCopy };
-        await register.CompareExchangeAsync(seen, record.Encode(), stop).ConfigureAwait(false);
+        await register.CompareExchangeAsync(storedRecord, record.Encode(), stop).ConfigureAwait(false);
     }
 
     private async Task<bool> IsLeaderInTermAsync(Term term, CancellationToken stop)

@@ -29,7 +29,7 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     public CollectionOfflineException<T> PendingError<T>(T arguments) => new(store, arguments, OfflineReason.MigrationPending, Reason);
 
     /// <summary>Sets why the gate is closed. With <paramref name="failsFast"/>, calls fail immediately instead of waiting.</summary>
-    public void Hold(string reason, bool failsFast)
+    public void SetClosedReason(string reason, bool failsFast)
     {
         lock (_lock)
         {
@@ -54,7 +54,7 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
     /// <param name="start">Submits the call, without blocking.</param>
     /// <param name="timeout">How long the call waits for the gate.</param>
     /// <param name="cancellationToken">Cancels the call while it is waiting for the gate.</param>
-    public async ValueTask<T> PassAsync<TArguments, T>(TArguments arguments, Func<ValueTask<T>> start, TimeSpan timeout, CancellationToken cancellationToken)
+    public async ValueTask<T> RunWhenOpenAsync<TArguments, T>(TArguments arguments, Func<ValueTask<T>> start, TimeSpan timeout, CancellationToken cancellationToken)
     {
         var decided = new Signal(context.Scheduler, context.TimeProvider);
         Task<T>? call = null;

@@ -13,7 +13,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
 {
     private volatile MigrationStep _step = MigrationStep.Verify;
     private volatile string? _warning;
-    private volatile bool _hasSettled;
+    private volatile bool _hasBeenReady;
 
     public string Kind => "migration to";
 
@@ -27,14 +27,14 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
     public string? Warning { get => _warning; set => _warning = value; }
 
     /// <summary>Stops waiting for the source and the record.</summary>
-    public void Settle() => _hasSettled = true;
+    public void Settle() => _hasBeenReady = true;
 
     public ComponentReadiness Check(ReadinessContext node)
     {
         var step = Step;
         if (step == MigrationStep.Refuse)
             return ComponentReadiness.NotReady($"has stopped: {gate.Reason}");
-        if (_hasSettled)
+        if (_hasBeenReady)
             return Warning is { } warning ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") : ComponentReadiness.Ready;
         var source = CheckDependency(handles.Source.Shared, $"its source {handles.Source.StoreId:N}", node);
         var record = CheckDependency(handles.Record.Shared, "the register with its progress", node);
@@ -49,14 +49,14 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
             _ => new ComponentReadiness(ComponentState.AwaitingReplicas, $"is not complete: {gate.Reason}"),
         };
         if (step == MigrationStep.Open)
-            _hasSettled = worst.State == ComponentState.Ready;
+            _hasBeenReady = worst.State == ComponentState.Ready;
         else if (awaited.State == ComponentState.Ready)
             awaited = ComponentReadiness.NotReady($"is not complete: {gate.Reason}");
         return worst.State > awaited.State ? worst : awaited;
     }
 
     private static ComponentReadiness CheckDependency(CollectionInstance collection, string role, ReadinessContext node) =>
-        collection.Group.Readiness.Check(node) is var verdict && verdict.State == ComponentState.Ready
-            ? verdict
-            : verdict with { Reason = $"needs {role}, which {verdict.Reason}" };
+        collection.Group.Readiness.Check(node) is var readiness && readiness.State == ComponentState.Ready
+            ? readiness
+            : readiness with { Reason = $"needs {role}, which {readiness.Reason}" };
 }

@@ -26,12 +26,12 @@ internal sealed class Migrator : IAsyncDisposable
     /// A peer that advertises the source collection is assumed to have stopped if it has not connected to the source's group within this
     /// time.
     /// </summary>
-    private static readonly TimeSpan BondingTime = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// After a peer has joined the target's group, how long it may take to announce that it has also opened the progress register.
     /// </summary>
-    private static readonly TimeSpan AnnouncingTime = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan AnnouncementTimeout = TimeSpan.FromSeconds(3);
 
     private readonly CollectionInstance _target;
     private readonly MigrationCopier _copier;
@@ -104,7 +104,7 @@ internal sealed class Migrator : IAsyncDisposable
             // The last handle was closed.
         }
 
-        Gate.Hold("it was closed before its migration was complete", failsFast: true);
+        Gate.SetClosedReason("it was closed before its migration was complete", failsFast: true);
     }
 
     private async Task TryAdvanceAsync()
@@ -133,7 +133,7 @@ internal sealed class Migrator : IAsyncDisposable
         var (wasSealed, isRecordCurrent) = (_source.IsSealed, handles.Record.Shared.Group.When.Status.Current.Core.IsSettled);
         var record = handles.ReadRecord();
         Gate.IsCopied = record is { IsComplete: true } && _target.Published.Revision >= record.TargetRevision;
-        var hasLateWrites = record is { IsComplete: true } ? await CompareAsync(handles.Source, record).ConfigureAwait(false) : null;
+        var hasLateWrites = record is { IsComplete: true } ? await HasLateWritesAsync(handles.Source, record).ConfigureAwait(false) : null;
 
         // A seal counts only if it precedes the comparison, and if catching up has not removed it.
         var isSealed = wasSealed && _source.IsSealed;
@@ -145,7 +145,7 @@ internal sealed class Migrator : IAsyncDisposable
                 CollectionsLog.LateWrites(_logger, _target.StoreId, Source);
             _readiness.Warning = hasLateWrites is true ? LateWrites : null;
             if (record is not { IsComplete: true } && handles.Record is Register<string> register && register.When.Online().IsMet && handles.Source.When.Online().IsMet)
-                await _copier.AdoptAsync(handles.Source, register, _stop.Token).ConfigureAwait(false);
+                await _copier.RestoreRecordAsync(handles.Source, register, _stop.Token).ConfigureAwait(false);
             return;
         }
 
@@ -155,13 +155,13 @@ internal sealed class Migrator : IAsyncDisposable
             return;
         }
 
-        var oldWriters = isSealed ? [] : handles.FindWritersWithoutMigration(handles.Source.Shared, _context, includesUnbonded: _context.Now - _startedAt < BondingTime);
+        var oldWriters = isSealed ? [] : handles.FindWritersWithoutMigration(handles.Source.Shared, _context, includesUnbonded: _context.Now - _startedAt < ConnectTimeout);
         var newWriters = handles.FindWritersWithoutMigration(_target, _context, includesUnbonded: false);
         _newWriterSince = newWriters.ToDictionary(static peer => peer, peer => _newWriterSince.GetValueOrDefault(peer, _context.Now));
         if (record is null && oldWriters.Count == 0 && await IsSourceMistypedAsync().ConfigureAwait(false))
             return;
         var isRestoredAlone = _copier.IsTargetRestored && _target.Group.IsOnline && isRecordCurrent
-            && !handles.Source.Shared.Options.AllowBootstrap && _context.Now - _startedAt >= BondingTime && _source.IsAbsent;
+            && !handles.Source.Shared.Options.AllowBootstrap && _context.Now - _startedAt >= ConnectTimeout && _source.IsAbsent;
         var step = new MigrationRule
         {
             Record = record,
@@ -176,7 +176,7 @@ internal sealed class Migrator : IAsyncDisposable
             IsTargetEmpty = _copier.IsTargetEmpty,
             HasOldWriters = oldWriters.Count > 0,
             HasNewWriters = newWriters.Count > 0,
-            AreNewWritersRecent = _newWriterSince.Values.All(since => _context.Now - since < AnnouncingTime),
+            AreNewWritersRecent = _newWriterSince.Values.All(since => _context.Now - since < AnnouncementTimeout),
         }.Next();
         await ExecuteStepAsync(step, handles, [.. oldWriters.Union(newWriters)]).ConfigureAwait(false);
         if (isRestoredAlone && Gate.IsOpen)
@@ -192,9 +192,9 @@ internal sealed class Migrator : IAsyncDisposable
         }
 
         // The application may be about to open the other collection.
-        if (_context.Now - _startedAt < AnnouncingTime)
+        if (_context.Now - _startedAt < AnnouncementTimeout)
         {
-            Hold(MigrationStep.Verify, $"this node is looking for its source {Source:N}");
+            BlockCalls(MigrationStep.Verify, $"this node is looking for its source {Source:N}");
             return true;
         }
 
@@ -206,7 +206,7 @@ internal sealed class Migrator : IAsyncDisposable
 
     private async Task ExecuteStepAsync(MigrationStep step, MigrationHandles handles, List<PeerId> writersWithoutMigration)
     {
-        if (step is MigrationStep.AwaitRollout or MigrationStep.Seal or MigrationStep.Copy && _lastConversion is (var tried, HasFailed: true) && handles.Source.State.HasItemsOf(tried))
+        if (step is MigrationStep.AwaitRollout or MigrationStep.Seal or MigrationStep.Copy && _lastConversion is (var tried, HasFailed: true) && handles.Source.State.HasSameItemsAs(tried))
             return; // the same data would fail in the same way
         switch (step)
         {
@@ -224,7 +224,7 @@ internal sealed class Migrator : IAsyncDisposable
                 var reason = $"it is copied from {Source:N} when all replicas declare the migration, and {writersWithoutMigration[0]:N} does not yet";
                 if (_readiness.Step != step)
                     CollectionsLog.MigrationWaits(_logger, _target.StoreId, reason);
-                Hold(step, reason);
+                BlockCalls(step, reason);
                 break;
             case MigrationStep.Seal:
                 if (handles.ReadRecord() is null)
@@ -233,7 +233,7 @@ internal sealed class Migrator : IAsyncDisposable
                 var sealing = $"its source {Source:N} has to be sealed first, {(obstacle is null ? "which needs a leader and a complete voter set" : $"but {obstacle}")}";
                 if (Gate.Reason != sealing)
                     CollectionsLog.MigrationWaits(_logger, _target.StoreId, sealing);
-                Hold(step, sealing);
+                BlockCalls(step, sealing);
                 break;
             case MigrationStep.Copy:
                 if (_readiness.Step != step && !MigrationSource.CanBeSealed(handles.Source))
@@ -241,15 +241,15 @@ internal sealed class Migrator : IAsyncDisposable
                 var copying = $"this node is copying it from {Source:N}";
                 if (_readiness.Step != step)
                     CollectionsLog.MigrationWaits(_logger, _target.StoreId, copying);
-                Hold(step, copying);
+                BlockCalls(step, copying);
                 if (await _copier.CopyAsync(handles.Source, (Register<string>)handles.Record, _stop.Token).ConfigureAwait(false) is { } count)
                     CollectionsLog.Migrated(_logger, count == 0 ? LogLevel.Warning : LogLevel.Information, _target.StoreId, count, Source);
                 break;
             case MigrationStep.AwaitLeader:
-                Hold(step, $"its leader {_target.Group.Leader:N} is copying it from {Source:N}; if that does not finish, see the leader's log");
+                BlockCalls(step, $"its leader {_target.Group.Leader:N} is copying it from {Source:N}; if that does not finish, see the leader's log");
                 break;
             default:
-                Hold(step, $"this node is waiting for {(step == MigrationStep.AwaitSource ? $"its source {Source:N}" : "the progress of its migration")}");
+                BlockCalls(step, $"this node is waiting for {(step == MigrationStep.AwaitSource ? $"its source {Source:N}" : "the progress of its migration")}");
                 break;
         }
     }
@@ -261,14 +261,14 @@ internal sealed class Migrator : IAsyncDisposable
     private void DryRun(CollectionReader source)
     {
         var (state, startedAt) = (source.State, _context.Now);
-        if (_lastConversion is (var tried, HasFailed: false) && (startedAt < _nextDryRun || state.HasItemsOf(tried)))
+        if (_lastConversion is (var tried, HasFailed: false) && (startedAt < _nextDryRun || state.HasSameItemsAs(tried)))
             return;
         _copier.Convert(source);
         _lastConversion = (state, HasFailed: false);
         _nextDryRun = _context.Now + IdlePoll + (10 * (_context.Now - startedAt)); // the source keeps changing; limit dry runs to 10% of a core
     }
 
-    private async Task<bool?> CompareAsync(CollectionReader source, MigrationRecord record)
+    private async Task<bool?> HasLateWritesAsync(CollectionReader source, MigrationRecord record)
     {
         if (_target.Options.IgnoreLateWrites)
             return false;
@@ -281,14 +281,14 @@ internal sealed class Migrator : IAsyncDisposable
         }
 
         var state = source.Shared.State;
-        if (_lastComparison is not { } last || ((source.When.Online().IsMet || _source.IsSealed) && !state.HasItemsOf(last.Source)))
+        if (_lastComparison is not { } last || ((source.When.Online().IsMet || _source.IsSealed) && !state.HasSameItemsAs(last.Source)))
             _lastComparison = last = (state, record, MigrationHandles.HasChanged(state, record));
         return last.HasChanged;
     }
 
-    private void Hold(MigrationStep step, string reason)
+    private void BlockCalls(MigrationStep step, string reason)
     {
-        Gate.Hold(reason, failsFast: step is MigrationStep.AwaitRollout or MigrationStep.Refuse);
+        Gate.SetClosedReason(reason, failsFast: step is MigrationStep.AwaitRollout or MigrationStep.Refuse);
         _readiness.Step = step;
     }
 
@@ -296,7 +296,7 @@ internal sealed class Migrator : IAsyncDisposable
     {
         if (Gate.Reason != reason)
             CollectionsLog.MigrationStopped(_logger, cause, _target.StoreId, Source, reason);
-        Gate.Hold(reason, failsFast: true);
+        Gate.SetClosedReason(reason, failsFast: true);
         if (!Gate.IsOpen)
             _readiness.Step = MigrationStep.Refuse;
     }

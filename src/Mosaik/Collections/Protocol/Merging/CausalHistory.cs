@@ -55,7 +55,7 @@ internal sealed class CausalHistory(TermHistory terms)
     /// includes those merges.
     /// </summary>
     public CausalHistory Towards(LogCursor entry) =>
-        terms.Towards(entry) is var other && LastMarker <= terms.LastShared(other)?.Index.Value ? With(other) : new(other);
+        terms.InferFrom(entry) is var other && LastMarker <= terms.LastShared(other)?.Index.Value ? With(other) : new(other);
 
     /// <summary>Returns the last entry of each term that extends past <paramref name="index"/>.</summary>
     public VersionVector After(LogIndex index, UniqueId? lineage) => new(TermEnds(lineage).Where(end => end.Index > index.Value));

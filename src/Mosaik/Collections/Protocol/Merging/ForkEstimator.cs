@@ -48,8 +48,8 @@ internal sealed class ForkEstimator
     /// Reconstructs the causal history of a Rust leader's log from its last known entry, <paramref name="end"/>. All later entries have
     /// that leader's term. Returns null if the leader runs .NET or the entry does not fit the snapshot.
     /// </summary>
-    public static CausalHistory? HistoryOfRustLeader(ISyncHost host, CausalHistory local, LogCursor? end, LogCursor anchor) =>
-        !HasDotNetLeader(host) && end is { } last && (last == anchor || (last.Index < anchor.Index && last.Term <= anchor.Term))
+    public static CausalHistory? HistoryOfRustLeader(ISyncHost host, CausalHistory local, LogCursor? end, LogCursor lastIncluded) =>
+        !HasDotNetLeader(host) && end is { } last && (last == lastIncluded || (last.Index < lastIncluded.Index && last.Term <= lastIncluded.Term))
             ? local.Towards(last)
             : null;
 
@@ -124,9 +124,9 @@ internal sealed class ForkEstimator
             _isolatedAt ??= host.Log.Last;
         if (bond.HasDeparted)
             return;
-        var heardAt = bond.LastHeardAt ?? host.Now;
-        var last = host.IsMixed ? _timeline.LastReplicatedTo(bond.Peer, heardAt) ?? _replicatedToLost : host.Log.Last;
-        if (heardAt >= _firstLoss.At)
+        var lastReceivedAt = bond.LastHeardAt ?? host.Now;
+        var last = host.IsMixed ? _timeline.LastReplicatedTo(bond.Peer, lastReceivedAt) ?? _replicatedToLost : host.Log.Last;
+        if (lastReceivedAt >= _firstLoss.At)
             _firstLoss = (host.Now, host.Committed.Index);
 
         // Count only committed entries. An entry without a quorum may be missing from the log of the other side's new leader.
@@ -148,12 +148,12 @@ internal sealed class ForkEstimator
     /// Records that a snapshot has replaced the log. If the snapshot comes from another side of a partition, this node does not know which
     /// members that side has lost, so it assumes that they have the whole snapshot.
     /// </summary>
-    public void OnReplaced(LogCursor anchor, bool isSameHistory)
+    public void OnReplaced(LogCursor lastIncluded, bool isSameHistory)
     {
         _isolatedAt = null;
         if (isSameHistory)
             return;
-        _replicatedToLost = anchor;
+        _replicatedToLost = lastIncluded;
         _timeline.Clear();
         _served.Clear();
     }

@@ -55,7 +55,7 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
         }
         else if (request is null && ActiveMerge is { } merge)
         {
-            merge.OnCommand(command.ToArray(), entry, core.FreezeItems(), isLedByRust: merge.Scope.IsMixed && !Estimator.IsUnique(entry.Term));
+            merge.OnCommand(command.ToArray(), entry, core.FreezeItems(), isLedByRust: merge.Scope.HasRustMembers && !Estimator.IsUnique(entry.Term));
         }
     }
 
@@ -128,11 +128,11 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
     /// Returns the log entries to send with a snapshot offer: those after the requester's fork point. A joining member has no fork point,
     /// so it receives the entries since the oldest checkpoint that a future merge may need.
     /// </summary>
-    public LogSuffix? SuffixFor(ISyncHost host, PeerId requester, LogIndex? fork, LogIndex anchor, Tree<StoredItem> items) =>
-        fork is { } index ? Checkpoints.Suffix(index.Value, anchor.Value, host.Log)
+    public LogSuffix? SuffixFor(ISyncHost host, PeerId requester, LogIndex? fork, LogIndex lastIncluded, Tree<StoredItem> items) =>
+        fork is { } index ? Checkpoints.Suffix(index.Value, lastIncluded.Value, host.Log)
         : !host.IsLeader || host.IsMixed ? null
         : Checkpoints.PinnedForOthers(requester, host.Now)
-            .Select(state => Checkpoints.Suffix(state.Revision, anchor.Value, host.Log)?.WithUndo(createCore(), items, state.Items))
+            .Select(state => Checkpoints.Suffix(state.Revision, lastIncluded.Value, host.Log)?.WithUndo(createCore(), items, state.Items))
             .FirstOrDefault(static suffix => suffix is not null);
 
     /// <summary>
@@ -146,14 +146,14 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
         var remote = offer.CausalHistory;
         var found = ForkWith(host, remote, lineage);
         var (shared, isExact) = found is null || host.IsMixed ? Estimator.Estimate(host, CausalHistory, remote, found, bound) : (found, true);
-        var rolledBackTo = host.LastSurvivingEntry(offer.Anchor, lineage, shared)?.Index;
+        var rolledBackTo = host.LastSurvivingEntry(offer.LastIncluded, lineage, shared)?.Index;
         var fork = rolledBackTo ?? host.Committed.Index;
         var suffix = host.Committed.Index.IsZero && offer.Suffix?.Undo is not null ? offer.Suffix : offer.Suffix?.After(fork.Value);
         Merge? merge = null;
         if (rolledBackTo is not null || ActiveMerge is not null)
         {
             var identified = Estimator.AreUnique(host, CausalHistory, fork.Next) ? remote : null;
-            var scope = new MergeScope(CausalHistory, host.LineageToSend, identified, lineage, fork, ActiveMerge?.Scope) { IsMixed = host.IsMixed };
+            var scope = new MergeScope(CausalHistory, host.LineageToSend, identified, lineage, fork, ActiveMerge?.Scope) { HasRustMembers = host.IsMixed };
             var replay = new Replay(createCore(), scope, Checkpoints.From(fork.Value, host.Log, _state), suffix ?? offer.Suffix);
             merge = Merge.Create(createCore(), self, scope, replay);
             merge.Report.HasAllChanges = isExact || rolledBackTo is null;
@@ -162,18 +162,18 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
 
         return new Installation(items, merge?.Compare(_state, items, ActiveMerge) ?? [])
         {
-            CausalHistory = remote ?? ForkEstimator.HistoryOfRustLeader(host, CausalHistory, bound, offer.Anchor),
-            Shared = shared,
+            CausalHistory = remote ?? ForkEstimator.HistoryOfRustLeader(host, CausalHistory, bound, offer.LastIncluded),
+            ForkUpperBound = shared,
             ConfirmedSuffix = suffix ?? (isExact ? new LogSuffix(fork.Value, []) : null),
             Merge = merge,
         };
     }
 
     /// <summary>Called before a snapshot replaces the local log.</summary>
-    public void OnInstalling(ISyncHost host, LogCursor anchor, Installation installation)
+    public void OnInstalling(ISyncHost host, LogCursor lastIncluded, Installation installation)
     {
         Invariant.Always(installation.Merge is not null || ActiveMerge is null, "a snapshot does not discard a merge in progress");
-        Estimator.OnReplaced(anchor, isSameHistory: installation.Merge is null && !host.Committed.Index.IsZero);
+        Estimator.OnReplaced(lastIncluded, isSameHistory: installation.Merge is null && !host.Committed.Index.IsZero);
         if (installation.ConfirmedSuffix is { Undo: not null } suffix)
             Checkpoints.Inherit(suffix.StateAtFork(createCore(), installation.Items), suffix, self, host.Now);
         else
@@ -181,12 +181,12 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
     }
 
     /// <summary>Records an installed snapshot, and starts its merge. Returns the state that readers see.</summary>
-    public CollectionState OnInstalled(CollectionState state, LogCursor anchor, Installation installation)
+    public CollectionState OnInstalled(CollectionState state, LogCursor lastIncluded, Installation installation)
     {
-        CausalHistory = installation.CausalHistory?.At(anchor) ?? CausalHistory.Since(anchor);
-        Observer?.OnInstalled(anchor, state.Items, installation.Merge);
+        CausalHistory = installation.CausalHistory?.At(lastIncluded) ?? CausalHistory.Since(lastIncluded);
+        Observer?.OnInstalled(lastIncluded, state.Items, installation.Merge);
         if (installation.Merge is ValueMerge { Superseded: var values })
-            _lastValueMerge = (values.Count <= MaxSupersededValues ? values : [], anchor.Index);
+            _lastValueMerge = (values.Count <= MaxSupersededValues ? values : [], lastIncluded.Index);
         if (installation.Merge is { } merge)
         {
             Invariant.Always(merge.Scope.LastIndex == _state.Revision, "a merge has compared every entry that is rolled back");

@@ -20,7 +20,7 @@ internal sealed class Installation(Tree<StoredItem> items, IEnumerable<int> step
     public CausalHistory? CausalHistory { get; init; }
 
     /// <summary>An upper bound on the fork point (the last entry that the local and remote logs share), or null if no bound is known.</summary>
-    public LogCursor? Shared { get; init; }
+    public LogCursor? ForkUpperBound { get; init; }
 
     /// <summary>
     /// The fork point and the known remote entries after it. Null if the fork point is only an estimate that the leader has not confirmed.

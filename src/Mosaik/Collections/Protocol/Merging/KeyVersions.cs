@@ -38,10 +38,10 @@ internal sealed class KeyVersions
         foreach (var (key, writes) in versions)
         {
             var state = this[key];
-            _announced[key] = (writes, writes[^1].IsIn(state.Seen) && state.SeenSince(writes[^1]).Any(write => !write.IsIn(writes)));
+            _announced[key] = (writes, writes[^1].IsIn(state.SeenWrites) && state.SeenSince(writes[^1]).Any(write => !write.IsIn(writes)));
             if (state.IsOlderThan(writes))
                 state.StaleChange = null;
-            state.See(writes);
+            state.AddSeenWrites(writes);
         }
     }
 
@@ -67,7 +67,7 @@ internal sealed class KeyState
     public EntryId Origin { get; private set; }
 
     /// <summary>The last write of each term, in the order in which the log has seen them.</summary>
-    public EntryId[] Seen { get; private set; } = [];
+    public EntryId[] SeenWrites { get; private set; } = [];
 
     /// <summary>True if the application wrote the value directly to this log; false if a merge copied it from another log.</summary>
     public bool IsFromApplication { get; set; }
@@ -82,35 +82,35 @@ internal sealed class KeyState
     /// Returns the value that <see cref="Origin"/> wrote. This is <paramref name="stored"/>, unless a delayed merge command has overwritten
     /// it.
     /// </summary>
-    public StoredItem? ValueOr(StoredItem? stored) => StaleChange is { } change ? change.Before : stored;
+    public StoredItem? OriginValue(StoredItem? stored) => StaleChange is { } change ? change.Before : stored;
 
     /// <summary>
-    /// Returns the part of <see cref="Seen"/> that starts at the given write's term, or the whole list if that term is not listed.
+    /// Returns the part of <see cref="SeenWrites"/> that starts at the given write's term, or the whole list if that term is not listed.
     /// </summary>
-    public IEnumerable<EntryId> SeenSince(EntryId write) => Seen.Skip(Array.FindIndex(Seen, seen => seen.Term == write.Term));
+    public IEnumerable<EntryId> SeenSince(EntryId write) => SeenWrites.Skip(Array.FindIndex(SeenWrites, seen => seen.Term == write.Term));
 
     /// <summary>
     /// Whether an announced version supersedes this version: it contains a write that is new to this log, and its sender has seen and
     /// overwritten the current value.
     /// </summary>
-    public bool IsOlderThan(EntryId[] writes) => !writes.All(write => write.IsIn(Seen)) && writes[^1] != Origin
+    public bool IsOlderThan(EntryId[] writes) => !writes.All(write => write.IsIn(SeenWrites)) && writes[^1] != Origin
         && (new EntryId(Origin.Term, Origin.Index + 1).IsIn(writes) || SeenSince(Origin).All(write => write.IsIn(writes)));
 
-    public void See(EntryId[] writes)
+    public void AddSeenWrites(EntryId[] writes)
     {
-        foreach (var write in writes.Where(write => !write.IsIn(Seen)))
-            Seen = EndingWith(write);
+        foreach (var write in writes.Where(write => !write.IsIn(SeenWrites)))
+            SeenWrites = EndingWith(write);
     }
 
-    public void Forget() => Seen = [];
+    public void ClearSeenWrites() => SeenWrites = [];
 
-    public void SetOrigin(EntryId origin) => (Origin, Seen) = (origin, EndingWith(origin));
+    public void SetOrigin(EntryId origin) => (Origin, SeenWrites) = (origin, EndingWith(origin));
 
     /// <summary>
-    /// Returns <see cref="Seen"/> with <paramref name="write"/> added and its term moved to the end. In a marker, the last position
+    /// Returns <see cref="SeenWrites"/> with <paramref name="write"/> added and its term moved to the end. In a marker, the last position
     /// identifies the write that produced the value.
     /// </summary>
-    public EntryId[] EndingWith(EntryId write) => write == default ? Seen
-        : Seen is [] ? [write]
-        : [.. Seen.Where(seen => seen.Term != write.Term).TakeLast(KeyVersions.MaxTerms - 1), write.IsIn(Seen) ? SeenSince(write).First() : write];
+    public EntryId[] EndingWith(EntryId write) => write == default ? SeenWrites
+        : SeenWrites is [] ? [write]
+        : [.. SeenWrites.Where(seen => seen.Term != write.Term).TakeLast(KeyVersions.MaxTerms - 1), write.IsIn(SeenWrites) ? SeenSince(write).First() : write];
 }

@@ -62,7 +62,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
                 _sentAhead.Add(IdOf(key));
         }
 
-        return batch.IsEmpty ? [] : [Announce(batch.Versions), .. batch.Commands];
+        return batch.IsEmpty ? [] : [EncodeVersionsMarker(batch.Versions), .. batch.Commands];
     }
 
     /// <summary>
@@ -214,7 +214,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
 
     /// <summary>Whether a merge command has written a value that is older than the value in the preview.</summary>
     protected virtual bool IsStale(AppliedEntry entry, StoredItem key, StoredItem? value) =>
-        (entry.IsTagged && _overwritten.Contains(HashOf(key, value))) || (IsShared && Superseded.Contains(HashOf(key, value)));
+        (entry.IsTagged && _overwritten.Contains(HashOf(key, value))) || (MayOverlapOtherProposer && Superseded.Contains(HashOf(key, value)));
 
     /// <summary>Copies a committed write into the preview, where it replaces any pending change.</summary>
     protected virtual void Accept(AppliedEntry entry, StoredItem key, StoredItem? value)
@@ -260,7 +260,7 @@ internal abstract class KeyedMerge(CollectionCore core, PeerId self, MergeScope 
                 _inFlight.Add(key);
         }
 
-        return HasWork ? [_queuedMarker = Announce(batch.Versions), .. batch.Commands] : [];
+        return HasWork ? [_queuedMarker = EncodeVersionsMarker(batch.Versions), .. batch.Commands] : [];
     }
 
     /// <summary>Adds the pending change of a key to a batch. Returns false if there is none.</summary>

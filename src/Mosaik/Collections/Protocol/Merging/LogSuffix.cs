@@ -30,14 +30,14 @@ internal sealed record LogSuffix(ulong Fork, IReadOnlyList<LogEntry> Entries)
     /// Decodes the output of <see cref="Encode"/>. Returns null if the input is malformed, or does not end at the snapshot's last included
     /// entry.
     /// </summary>
-    public static LogSuffix? Read(ReadOnlySpan<byte> bytes, LogCursor anchor)
+    public static LogSuffix? Read(ReadOnlySpan<byte> bytes, LogCursor lastIncluded)
     {
         var reader = new PostcardReader(bytes);
-        var maxCount = (int)Math.Min(MaxCount, anchor.Index.Value);
+        var maxCount = (int)Math.Min(MaxCount, lastIncluded.Index.Value);
         var entries = reader.ReadList(maxCount, static (ref r) => new LogEntry(new Term(r.ReadUInt64()), r.ReadBytes(MaxBytes).ToArray()), minItemBytes: 2);
         var undo = reader.IsAtEnd ? null : reader.ReadList(MaxCount, static (ref r) => r.ReadBytes(MaxBytes).ToArray());
-        var isValid = reader.IsValid() && entries is [.., var last] && last.Term == anchor.Term;
-        return isValid ? new LogSuffix(anchor.Index.Value - (ulong)entries.Length, entries) { Undo = undo } : null;
+        var isValid = reader.IsValid() && entries is [.., var last] && last.Term == lastIncluded.Term;
+        return isValid ? new LogSuffix(lastIncluded.Index.Value - (ulong)entries.Length, entries) { Undo = undo } : null;
     }
 
     public bool IsWellFormed(CollectionCore core) => Entries.All(e => core.IsWellFormed(e.Bytes.Span)) && (Undo ?? []).All(c => core.IsWellFormed(c));

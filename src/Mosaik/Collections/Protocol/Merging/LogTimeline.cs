@@ -11,7 +11,7 @@ internal sealed class LogTimeline
 {
     private const int MaxCount = 256;
 
-    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// The assumed round-trip time: a member's message indicates that the member has the entries appended at least this long before.
@@ -19,27 +19,27 @@ internal sealed class LogTimeline
     private static readonly TimeSpan RoundTripTime = TimeSpan.FromMilliseconds(200);
 
     // The last sample in each sampling interval.
-    private readonly List<(TimeSpan At, LogCursor End, PeerId? Leader)> _ends = [];
+    private readonly List<(TimeSpan At, LogCursor End, PeerId? Leader)> _samples = [];
 
     public void Record(TimeSpan now, LogCursor end, PeerId? leader)
     {
-        if (_ends.Count > 0 && _ends[^1].End == end)
+        if (_samples.Count > 0 && _samples[^1].End == end)
             return;
-        if (_ends is [.., var newest] && newest.At.Ticks / Step.Ticks == now.Ticks / Step.Ticks && newest.Leader == leader)
-            _ends.RemoveAt(_ends.Count - 1);
-        else if (_ends.Count == MaxCount)
-            _ends.RemoveAt(0);
-        _ends.Add((now, end, leader));
+        if (_samples is [.., var newest] && newest.At.Ticks / SampleInterval.Ticks == now.Ticks / SampleInterval.Ticks && newest.Leader == leader)
+            _samples.RemoveAt(_samples.Count - 1);
+        else if (_samples.Count == MaxCount)
+            _samples.RemoveAt(0);
+        _samples.Add((now, end, leader));
     }
 
     /// <summary>
     /// Estimates the last entry that a member had when its last message arrived. Returns null if that time precedes all samples.
     /// </summary>
-    public LogCursor? LastReplicatedTo(PeerId member, TimeSpan heardAt)
+    public LogCursor? LastReplicatedTo(PeerId member, TimeSpan lastReceivedAt)
     {
-        var at = _ends.FindLastIndex(e => e.At <= heardAt - RoundTripTime || e.Leader == member);
-        return at >= 0 ? _ends[at].End : _ends.Count == MaxCount ? _ends[0].End : null;
+        var at = _samples.FindLastIndex(e => e.At <= lastReceivedAt - RoundTripTime || e.Leader == member);
+        return at >= 0 ? _samples[at].End : _samples.Count == MaxCount ? _samples[0].End : null;
     }
 
-    public void Clear() => _ends.Clear();
+    public void Clear() => _samples.Clear();
 }

@@ -54,7 +54,7 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     protected Tree<StoredItem> Committed { get; private set; }
 
     /// <summary>Whether another member may be proposing the same changes as this member, or earlier changes from the same log.</summary>
-    protected bool IsShared { get; private set; } = scope.MayOverlap;
+    protected bool MayOverlapOtherProposer { get; private set; } = scope.MayOverlap;
 
     protected bool IsProposer => _proposer == self;
 
@@ -105,12 +105,12 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
             case MergeMarkerKind.Done:
                 IsFinished |= DropMerged(merged) && (merged.Covers(scope.Missing) || (marker.Member == self && _hasProposedDone));
                 if (_proposer is null || _proposer == marker.Member)
-                    (_isClaimed, _proposer, IsShared) = (false, null, false);
+                    (_isClaimed, _proposer, MayOverlapOtherProposer) = (false, null, false);
                 break;
             case MergeMarkerKind.Claim when !_isClaimed:
             case MergeMarkerKind.Takeover:
                 (_isClaimed, _proposer) = (true, marker.Member);
-                IsShared = !IsProposer && (scope.Missing.IsEmpty || marker.Entries.IsEmpty || marker.Entries.Overlaps(scope.Claim));
+                MayOverlapOtherProposer = !IsProposer && (scope.Missing.IsEmpty || marker.Entries.IsEmpty || marker.Entries.Overlaps(scope.Claim));
                 PostponeTakeover();
                 break;
         }
@@ -178,7 +178,7 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
     /// <summary>Drops the changes that a done marker covers. Returns false if the merge must continue regardless of that marker.</summary>
     protected virtual bool DropMerged(VersionVector merged) => true;
 
-    protected byte[] Announce(IReadOnlyList<KeyVersion> versions) => new MergeMarker(MergeMarkerKind.Versions, self, new()) { Versions = versions }.Encode(core);
+    protected byte[] EncodeVersionsMarker(IReadOnlyList<KeyVersion> versions) => new MergeMarker(MergeMarkerKind.Versions, self, new()) { Versions = versions }.Encode(core);
 
     private List<byte[]> EncodeMarker(MergeMarkerKind kind, VersionVector entries) => [new MergeMarker(kind, self, entries).Encode(core)];
 }

@@ -80,7 +80,7 @@ internal sealed class MergeScope
     public bool Overlaps { get; }
 
     /// <summary>Whether <see cref="Overlaps"/> is true, or the histories are insufficient to rule out an overlap.</summary>
-    public bool MayOverlap => Overlaps || IsMixed || Missing.IsEmpty;
+    public bool MayOverlap => Overlaps || HasRustMembers || Missing.IsEmpty;
 
     /// <summary>
     /// Whether per-key versions are needed, because another merge has changed either log since the fork point. If false, all local and
@@ -89,5 +89,5 @@ internal sealed class MergeScope
     public bool NeedsVersions { get; }
 
     /// <summary>Whether the group has Rust members.</summary>
-    public bool IsMixed { get; init; }
+    public bool HasRustMembers { get; init; }
 }

@@ -28,7 +28,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
     public override void OnMarker(MergeMarker marker, VersionVector merged)
     {
         _needsBarrier |= marker.Kind == MergeMarkerKind.Takeover;
-        _mayArriveLate |= marker.Kind == MergeMarkerKind.Takeover && (IsShared || IsProposer);
+        _mayArriveLate |= marker.Kind == MergeMarkerKind.Takeover && (MayOverlapOtherProposer || IsProposer);
         base.OnMarker(marker, merged);
     }
 
@@ -65,7 +65,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
 
     protected override void OnCommitted(AppliedEntry entry, bool mayBeFromMerge)
     {
-        if (!mayBeFromMerge || !(IsShared || IsProposer || _mayArriveLate) || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
+        if (!mayBeFromMerge || !(MayOverlapOtherProposer || IsProposer || _mayArriveLate) || entry.Command[0] != (byte)VecCore.Command.PushBackMany)
             return;
         foreach (var element in entry.After.Range(entry.Before.Count, entry.After.Count - entry.Before.Count))
             OnAppended(element);
@@ -78,7 +78,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
         if (_needsBarrier)
         {
             _needsBarrier = false;
-            return [Announce([])];
+            return [EncodeVersionsMarker([])];
         }
 
         while (_elements.TryPeek(out var first) && TryRemove(_committed, first))

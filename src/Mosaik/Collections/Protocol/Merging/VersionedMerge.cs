@@ -62,7 +62,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
             var state = _versions[id];
             state.Key ??= inherited.Key;
             state.StaleChange = null;
-            state.See(inherited.Seen);
+            state.AddSeenWrites(inherited.SeenWrites);
             if (inherited.Origin != default)
                 state.SetOrigin(inherited.Origin);
             yield return 1;
@@ -76,7 +76,7 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
         {
             if ((state.Key ?? _remote.Find(id)?.Key) is { } key)
                 keys.Add(key);
-            else if (!Array.TrueForAll(state.Seen, Scope.RemoteSeen.Has))
+            else if (!Array.TrueForAll(state.SeenWrites, Scope.RemoteSeen.Has))
                 _unannounced.Add(id);
             yield return 1;
         }
@@ -90,27 +90,27 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
         var id = IdOf(key);
         var (ours, theirs) = (_versions[id], _remote.Find(id) ?? new KeyState());
         var stored = remote;
-        local = ours.ValueOr(local);
-        remote = theirs.ValueOr(remote);
+        local = ours.OriginValue(local);
+        remote = theirs.OriginValue(remote);
 
         // A fallback for missing versions: the local log changed the key and then reverted it, but another member has merged only the first
         // change. The revert must then be merged too.
         var isUndone = Scope.Overlaps && !theirs.IsFromApplication && Superseded.Contains(HashOf(key, remote));
         var isLocal = (IsLocalNewer(ours, theirs) ?? (isUndone || WinsThreeWay(key, local, remote))) && Core.CanReplace(remote);
         var result = isLocal ? local : remote;
-        var isConflict = ReportOutcome(key, local, result, wasMerged: ours.Origin.IsIn(theirs.Seen));
+        var isConflict = ReportOutcome(key, local, result, wasMerged: ours.Origin.IsIn(theirs.SeenWrites));
         if (isConflict && !Replay.IsBaseExact)
-            ours.Forget(); // a member with the exact merge base may find no conflict; do not treat its command as stale
-        else if (isConflict && Array.TrueForAll(ours.Seen, Scope.LocalSeen.Has))
+            ours.ClearSeenWrites(); // a member with the exact merge base may find no conflict; do not treat its command as stale
+        else if (isConflict && Array.TrueForAll(ours.SeenWrites, Scope.LocalSeen.Has))
             _conflicting.Add(id); // the done marker will cover these writes, so no announcement is needed yet
-        else if (isConflict || (StoredItem.AreSame(result, stored) && !ours.Seen.All(write => Scope.RemoteSeen.Has(write) || write.IsIn(theirs.Seen))))
+        else if (isConflict || (StoredItem.AreSame(result, stored) && !ours.SeenWrites.All(write => Scope.RemoteSeen.Has(write) || write.IsIn(theirs.SeenWrites))))
             _unannounced.Add(id);
 
         (ours.Key, ours.IsFromApplication) = (key, false);
-        if (!isLocal || ours.Seen.Length > 0)
+        if (!isLocal || ours.SeenWrites.Length > 0)
         {
-            var origin = !isLocal ? theirs.Origin : ours.Origin == default ? ours.Seen[^1] : ours.Origin;
-            ours.See(theirs.Seen);
+            var origin = !isLocal ? theirs.Origin : ours.Origin == default ? ours.SeenWrites[^1] : ours.Origin;
+            ours.AddSeenWrites(theirs.SeenWrites);
             ours.SetOrigin(origin);
         }
 
@@ -155,14 +155,14 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
             return batch;
         _announcing = [.. _unannounced.Take(MaxBatchCount)];
         _unannounced.ExceptWith(_announcing);
-        return _announcing is [] ? [] : [Announce([.. _announcing.Select(VersionOf)])];
+        return _announcing is [] ? [] : [EncodeVersionsMarker([.. _announcing.Select(VersionOf)])];
     }
 
     protected override bool Add(Batch batch, StoredItem key)
     {
         var id = IdOf(key);
         var hasCommand = base.Add(batch, key);
-        if ((hasCommand || _unannounced.Contains(id) || _conflicting.Contains(id)) && _versions[id].Seen.Length > 0)
+        if ((hasCommand || _unannounced.Contains(id) || _conflicting.Contains(id)) && _versions[id].SeenWrites.Length > 0)
             batch.Versions.Add(VersionOf(id));
         return hasCommand;
     }
@@ -170,10 +170,10 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
     /// <summary>Returns true if the local value is newer, false if the remote value is newer, and null if the values are concurrent.</summary>
     private bool? IsLocalNewer(KeyState ours, KeyState theirs)
     {
-        if (ours.Seen.Length == 0)
+        if (ours.SeenWrites.Length == 0)
             return null;
         if (!Replay.HasRemoteLog)
-            return Array.TrueForAll(ours.Seen, RemoteHas) ? false : null;
+            return Array.TrueForAll(ours.SeenWrites, RemoteHas) ? false : null;
         var hasUnseenRemoteWrites = theirs.SeenSince(ours.Origin).Any(write => !LocalHas(write));
         return (LocalHas(theirs.Origin), RemoteHas(ours.Origin)) switch
         {
@@ -185,8 +185,8 @@ internal sealed class VersionedMerge(CollectionCore core, PeerId self, MergeScop
             var (isNewer, _) => isNewer,
         };
 
-        bool LocalHas(EntryId write) => Scope.LocalSeen.Has(write) || write.IsIn(ours.Seen);
-        bool RemoteHas(EntryId write) => Scope.RemoteSeen.Has(write) || write.IsIn(theirs.Seen);
+        bool LocalHas(EntryId write) => Scope.LocalSeen.Has(write) || write.IsIn(ours.SeenWrites);
+        bool RemoteHas(EntryId write) => Scope.RemoteSeen.Has(write) || write.IsIn(theirs.SeenWrites);
     }
 
     private KeyVersion VersionOf(ulong id) => new(id, _versions[id].EndingWith(_versions[id].Origin));

@@ -8,14 +8,14 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// A snapshot that this node keeps while other members fetch it. .NET members receive the items in tree order. The Rust implementation
 /// orders keys differently, so a re-sorted copy is created when a Rust member needs the snapshot.
 /// </summary>
-internal sealed class RetainedSnapshot(LogCursor anchor, Tree<StoredItem> items)
+internal sealed class RetainedSnapshot(LogCursor lastIncluded, Tree<StoredItem> items)
 {
     private readonly ItemRange _chunk = new();
     private StoredItem[]? _forRust;
     private bool _hasTieAcrossBatches;
 
     /// <summary>The last log entry that the snapshot includes.</summary>
-    public LogCursor Anchor => anchor;
+    public LogCursor LastIncluded => lastIncluded;
 
     public int Count => items.Count;
 

@@ -41,7 +41,7 @@ internal sealed partial class SnapshotCatchUp
         {
             end = start + Math.Min(end - start, (ulong)_ranges.SourceOf(peer).Batch);
             _ranges.AddRequest(peer, start, end, Host.Now);
-            Host.Send(peer, SnapshotMessage.FetchFrame(chosen.Anchor, (int)start, (int)end)); // bounded by the item count
+            Host.Send(peer, SnapshotMessage.FetchFrame(chosen.LastIncluded, (int)start, (int)end)); // bounded by the item count
         }
     }
 
@@ -50,14 +50,14 @@ internal sealed partial class SnapshotCatchUp
     {
         PeerId? best = null;
         var fewest = int.MaxValue;
-        var isAtByteLimit = _ranges.OpenCount * _largestResponse >= MaxBytesInFlight;
+        var isAtByteLimit = _ranges.InFlightCount * _largestResponse >= MaxBytesInFlight;
         foreach (var peer in chosen.Sources)
         {
             var source = _ranges.SourceOf(peer);
             if (source.BackoffUntil > Host.Now)
                 continue;
             var isThrottled = isAtByteLimit || (peer == Leader.Peer && chosen.Sources.Count > 1);
-            var outstanding = _ranges.OpenOf(peer);
+            var outstanding = _ranges.InFlightTo(peer);
             if (outstanding >= (isThrottled ? source.MinWindow : source.Window))
                 continue;
             var isBetter = best is null || best == Leader.Peer || (peer != Leader.Peer && outstanding < fewest);
@@ -74,26 +74,26 @@ internal sealed partial class SnapshotCatchUp
     /// </summary>
     private void ExpireFetches(TimeSpan now)
     {
-        var late = _ranges.LateSources(now);
+        var late = _ranges.TimedOutSources(now);
         foreach (var peer in late)
             _ranges.SourceOf(peer).Fail(now);
 
         // A Rust member that has discarded its snapshot sends no error, so treat a timeout without any data as a discarded snapshot.
-        var hasReceivedNothing = _chosen is { IsFromRust: true } && _items.Count == 0 && _ranges.OpenCount == _ranges.Count;
+        var hasReceivedNothing = _chosen is { IsFromRust: true } && _items.Count == 0 && _ranges.InFlightCount == _ranges.Count;
         var hasResponsiveSource = late.Length > 0 && _chosen?.Sources.Any(s => _ranges.SourceOf(s).BackoffUntil <= now) == true;
         foreach (var peer in late)
         {
             if (_ranges.SourceOf(peer).IsUnresponsive || hasReceivedNothing)
                 RemoveSource(peer);
             else if (hasResponsiveSource)
-                _ranges.DropOpen(peer);
+                _ranges.DropInFlight(peer);
         }
     }
 
     private bool OnChunk(BondView sender, SnapshotMessage.Chunk chunk)
     {
-        var range = _ranges.FindOpen(sender.Peer, p => p.Start == chunk.Offset);
-        if (_chosen?.Anchor != chunk.Anchor || range is null || chunk.Count == 0 || (ulong)chunk.Count > range.End - range.Start)
+        var range = _ranges.FindInFlight(sender.Peer, p => p.Start == chunk.Offset);
+        if (_chosen?.LastIncluded != chunk.LastIncluded || range is null || chunk.Count == 0 || (ulong)chunk.Count > range.End - range.Start)
             return true; // late or unsolicited
         var requested = (int)(range.End - range.Start);
         range.Arrive(range.Start == _ranges.Next ? default : Copy(chunk.Items.Span), range.Start + (ulong)chunk.Count);
@@ -123,7 +123,7 @@ internal sealed partial class SnapshotCatchUp
             _ranges.Advance(next.End);
         }
 
-        Host.MakeRoomFor(chunk.Anchor.Index, (long)SnapshotBytes.GetValueOrDefault() - _items.ReusedBytes);
+        Host.MakeRoomFor(chunk.LastIncluded.Index, (long)SnapshotBytes.GetValueOrDefault() - _items.ReusedBytes);
         return _items.Count < _chosen.Count || TryInstall();
     }
 

@@ -63,7 +63,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     public override void Buffer(in AppendEntries message)
     {
         base.Buffer(message);
-        if (_chosen is not null && !IsUsable(_chosen.Anchor))
+        if (_chosen is not null && !IsUsable(_chosen.LastIncluded))
             ChooseAgain(); // the buffer overflowed and dropped entries that this snapshot does not include
     }
 
@@ -152,34 +152,34 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     {
         if (offer.Suffix?.IsWellFormed(_replica.Core) == false)
             return false;
-        var isFromCurrentLog = offer.Anchor.Term == Host.Term || sender.Peer == Leader.Peer;
-        if (!isFromCurrentLog || !IsUsable(offer.Anchor) || (Host.IsUnloaded && offer.Anchor.Index < Host.Committed.Index)
+        var isFromCurrentLog = offer.LastIncluded.Term == Host.Term || sender.Peer == Leader.Peer;
+        if (!isFromCurrentLog || !IsUsable(offer.LastIncluded) || (Host.IsUnloaded && offer.LastIncluded.Index < Host.Committed.Index)
             || (Host.Settings.IsMajority && offer.VoterSet?.Decode(Host.Settings.Voters) is null))
             return true;
-        var known = _offers.Find(o => o.Anchor == offer.Anchor && (sender.IsExtended ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));
-        if (known is null)
-            _offers.Add(known = new SnapshotOffer(offer.Anchor, offer.Count, offer.VoterSet, isFromRust: !sender.IsExtended));
-        else if (known.Count != offer.Count || !SnapshotVoters.AreSame(known.VoterSet, offer.VoterSet))
+        var existing = _offers.Find(o => o.LastIncluded == offer.LastIncluded && (sender.IsExtended ? !o.IsFromRust : o.Sources.Contains(sender.Peer)));
+        if (existing is null)
+            _offers.Add(existing = new SnapshotOffer(offer.LastIncluded, offer.Count, offer.VoterSet, isFromRust: !sender.IsExtended));
+        else if (existing.Count != offer.Count || !SnapshotVoters.AreSame(existing.VoterSet, offer.VoterSet))
             return true; // it conflicts with an earlier offer for the same log entry, so ignore it
-        known.Sources.Add(sender.Peer);
-        known.CausalHistory ??= offer.CausalHistory;
-        known.Suffix ??= offer.Suffix;
+        existing.Sources.Add(sender.Peer);
+        existing.CausalHistory ??= offer.CausalHistory;
+        existing.Suffix ??= offer.Suffix;
         _awaitsBetterOffer &= Leader.IsExtended ? sender.Peer != Leader.Peer : !sender.IsExtended;
         if (!_awaitsBetterOffer && (_chosen is null || (_chosen.IsFromRust && sender.IsExtended)))
-            Choose(known); // prefer .NET members, whose snapshot can be verified and fetched in parallel
-        return _chosen != known || known.Count > 0 || TryInstall();
+            Choose(existing); // prefer .NET members, whose snapshot can be verified and fetched in parallel
+        return _chosen != existing || existing.Count > 0 || TryInstall();
     }
 
     private bool OnUnavailable(BondView sender, SnapshotMessage.Unavailable unavailable)
     {
-        var offers = _offers.FindAll(o => o.Anchor == unavailable.Anchor);
+        var offers = _offers.FindAll(o => o.LastIncluded == unavailable.LastIncluded);
         foreach (var offer in offers)
             offer.Sources.Remove(sender.Peer);
-        if (offers.Count == 0 && sender.Peer == Leader.Peer && unavailable.Anchor.Index <= Host.Committed.Index)
-            _forkBound = unavailable.Anchor;
-        if (_chosen?.Anchor == unavailable.Anchor)
+        if (offers.Count == 0 && sender.Peer == Leader.Peer && unavailable.LastIncluded.Index <= Host.Committed.Index)
+            _forkBound = unavailable.LastIncluded;
+        if (_chosen?.LastIncluded == unavailable.LastIncluded)
         {
-            _ranges.DropOpen(sender.Peer);
+            _ranges.DropInFlight(sender.Peer);
             ChooseAgainIfNoSource();
         }
 
@@ -187,12 +187,12 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     }
 
     /// <summary>Whether the buffer holds all entries that follow a snapshot.</summary>
-    private bool IsBufferedAfter(LogCursor anchor) => anchor.Index >= Buffered.Target.Index;
+    private bool IsBufferedAfter(LogCursor lastIncluded) => lastIncluded.Index >= Buffered.Target.Index;
 
     /// <summary>
     /// Whether the entries that follow a snapshot are buffered or can be requested again. A Rust leader never resends entries.
     /// </summary>
-    private bool IsUsable(LogCursor anchor) => IsBufferedAfter(anchor) || (Leader.IsExtended && anchor.Index >= _firstTarget);
+    private bool IsUsable(LogCursor lastIncluded) => IsBufferedAfter(lastIncluded) || (Leader.IsExtended && lastIncluded.Index >= _firstTarget);
 
     private void Choose(SnapshotOffer? offer)
     {
@@ -203,8 +203,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     /// <summary>Switches to the best remaining offer, or schedules a new request.</summary>
     private void ChooseAgain()
     {
-        _offers.RemoveAll(o => o.Sources.Count == 0 || o.Count == 0 || !IsUsable(o.Anchor)); // an empty offer is installed on arrival
-        var next = _offers.MaxBy(static o => (!o.IsFromRust, o.Anchor.Index));
+        _offers.RemoveAll(o => o.Sources.Count == 0 || o.Count == 0 || !IsUsable(o.LastIncluded)); // an empty offer is installed on arrival
+        var next = _offers.MaxBy(static o => (!o.IsFromRust, o.LastIncluded.Index));
         if (next is null)
             _nextRequestAt = Host.Now + (_retryDelay * (0.4 + (0.2 * Host.Random.NextDouble())));
         Choose(next);
@@ -239,7 +239,7 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         // The lineage identifies the bootstrap that started a log. A Rust leader does not send it, but in term 1 it can be derived from the
         // leader, because that leader bootstrapped the group.
         var lineage = LeaderLineage ?? (!Leader.IsExtended && Host.Term == Term.One ? Lineage.Of(Leader.Member) : null);
-        _fetched = _replica.History?.Prepare(Host, state, chosen, lineage, _forkBound) ?? new Installation(state, []) { Shared = _forkBound };
+        _fetched = _replica.History?.Prepare(Host, state, chosen, lineage, _forkBound) ?? new Installation(state, []) { ForkUpperBound = _forkBound };
         return TryFinish();
     }
 
@@ -247,11 +247,11 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     {
         if (_chosen is not { } chosen || _fetched is not { } fetched || !fetched.TryFinish())
             return true;
-        _replica.History?.OnInstalling(Host, chosen.Anchor, fetched);
-        _replica.Install(fetched.Items, chosen.Anchor, fetched);
+        _replica.History?.OnInstalling(Host, chosen.LastIncluded, fetched);
+        _replica.Install(fetched.Items, chosen.LastIncluded, fetched);
         _replica.Observer?.OnInstalled(Host.Now - _startedAt, chosen.Count);
-        Host.Install(Leader, chosen.Anchor, LeaderLineage, chosen.VoterSet?.Decode(Host.Settings.Voters), fetched.Shared);
-        var following = IsBufferedAfter(chosen.Anchor) ? Buffered.Messages.Where(m => m.EndIndex > chosen.Anchor.Index) : [];
-        return TryComplete(chosen.Anchor.Index, following);
+        Host.Install(Leader, chosen.LastIncluded, LeaderLineage, chosen.VoterSet?.Decode(Host.Settings.Voters), fetched.ForkUpperBound);
+        var following = IsBufferedAfter(chosen.LastIncluded) ? Buffered.Messages.Where(m => m.EndIndex > chosen.LastIncluded.Index) : [];
+        return TryComplete(chosen.LastIncluded.Index, following);
     }
 }

@@ -71,14 +71,14 @@ internal abstract record SnapshotMessage
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    public static SharedFrame OfferFrame(LogCursor anchor, int count, SnapshotVoters? voters, CausalHistory? history = null, LogSuffix? suffix = null)
+    public static SharedFrame OfferFrame(LogCursor lastIncluded, int count, SnapshotVoters? voters, CausalHistory? history = null, LogSuffix? suffix = null)
     {
         var entry = voters?.Encode() ?? default;
         var terms = history?.Encode() ?? default;
         var entries = suffix?.Encode() ?? default;
         var frame = SharedFrame.Rent(MaxHeaderBytes + entry.Length + terms.Length + entries.Length);
         var writer = Begin(frame, Kind.Offer);
-        anchor.Write(ref writer);
+        lastIncluded.Write(ref writer);
         writer.WriteCount(count);
         WriteTlv(ref writer, VotersType, entry);
         WriteTlv(ref writer, CausalHistoryType, terms);
@@ -86,11 +86,11 @@ internal abstract record SnapshotMessage
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    public static SharedFrame FetchFrame(LogCursor anchor, int start, int end)
+    public static SharedFrame FetchFrame(LogCursor lastIncluded, int start, int end)
     {
         var frame = SharedFrame.Rent(MaxHeaderBytes);
         var writer = Begin(frame, Kind.Fetch);
-        anchor.Write(ref writer);
+        lastIncluded.Write(ref writer);
         writer.WriteCount(start);
         writer.WriteCount(end);
         return RaftFrames.Seal(frame, ref writer);
@@ -98,11 +98,11 @@ internal abstract record SnapshotMessage
 
     /// <summary>Encodes a chunk, copying the items' stored bytes.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a node sends many items before tiered compilation would optimize this
-    public static SharedFrame ChunkFrame(LogCursor anchor, int offset, ItemRange items)
+    public static SharedFrame ChunkFrame(LogCursor lastIncluded, int offset, ItemRange items)
     {
         var frame = SharedFrame.Rent(checked((int)(MaxHeaderBytes + items.Bytes)));
         var writer = Begin(frame, Kind.Chunk);
-        anchor.Write(ref writer);
+        lastIncluded.Write(ref writer);
         writer.WriteCount(offset);
         writer.WriteCount(items.Count);
         foreach (var item in items.Parts)
@@ -110,11 +110,11 @@ internal abstract record SnapshotMessage
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    public static SharedFrame UnavailableFrame(LogCursor anchor)
+    public static SharedFrame UnavailableFrame(LogCursor lastIncluded)
     {
         var frame = SharedFrame.Rent(MaxHeaderBytes);
         var writer = Begin(frame, Kind.Unavailable);
-        anchor.Write(ref writer);
+        lastIncluded.Write(ref writer);
         return RaftFrames.Seal(frame, ref writer);
     }
 
@@ -156,8 +156,8 @@ internal abstract record SnapshotMessage
             var isValid = type switch
             {
                 VotersType => voters is null && SnapshotVoters.TryRead(value, out voters),
-                CausalHistoryType => history is null && (history = CausalHistory.Read(value))?.Terms.Last == offer.Anchor,
-                SuffixType => suffix is null && (suffix = LogSuffix.Read(value, offer.Anchor)) is not null,
+                CausalHistoryType => history is null && (history = CausalHistory.Read(value))?.Terms.Last == offer.LastIncluded,
+                SuffixType => suffix is null && (suffix = LogSuffix.Read(value, offer.LastIncluded)) is not null,
                 _ => true,
             };
             if (!isValid)
@@ -171,14 +171,14 @@ internal abstract record SnapshotMessage
     internal sealed record Request(LogCursor? Last, UniqueId? Lineage, CausalHistory? CausalHistory = null) : SnapshotMessage;
 
     /// <summary>Announces that the sender has a snapshot ready to be fetched.</summary>
-    internal sealed record Offer(LogCursor Anchor, int Count, SnapshotVoters? VoterSet, CausalHistory? CausalHistory = null, LogSuffix? Suffix = null) : SnapshotMessage;
+    internal sealed record Offer(LogCursor LastIncluded, int Count, SnapshotVoters? VoterSet, CausalHistory? CausalHistory = null, LogSuffix? Suffix = null) : SnapshotMessage;
 
     /// <summary>Requests a range of items. The end is exclusive.</summary>
-    internal sealed record Fetch(LogCursor Anchor, ulong Start, ulong End) : SnapshotMessage;
+    internal sealed record Fetch(LogCursor LastIncluded, ulong Start, ulong End) : SnapshotMessage;
 
     /// <summary>The response to a fetch: <c>Count</c> encoded items, starting at item index <c>Offset</c>.</summary>
-    internal sealed record Chunk(LogCursor Anchor, ulong Offset, int Count, ReadOnlyMemory<byte> Items) : SnapshotMessage;
+    internal sealed record Chunk(LogCursor LastIncluded, ulong Offset, int Count, ReadOnlyMemory<byte> Items) : SnapshotMessage;
 
     /// <summary>Reports that the sender does not have the requested snapshot.</summary>
-    internal sealed record Unavailable(LogCursor Anchor) : SnapshotMessage;
+    internal sealed record Unavailable(LogCursor LastIncluded) : SnapshotMessage;
 }

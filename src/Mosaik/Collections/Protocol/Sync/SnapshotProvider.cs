@@ -69,12 +69,12 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     {
         base.Committed(committed);
         replica.History?.OnCommitted(host, _tail.SafeToPrune);
-        foreach (var (requester, anchor, items, history) in replica.DrainSnapshots())
+        foreach (var (requester, lastIncluded, items, history) in replica.DrainSnapshots())
         {
             var voters = host.CommittedConfigEntry;
-            if (voters?.Index > anchor.Index)
+            if (voters?.Index > lastIncluded.Index)
                 continue; // the voter set changed after the snapshot was taken; the requester will retry
-            var snapshot = Retain(anchor, items);
+            var snapshot = Retain(lastIncluded, items);
             _requestedAt.Remove(requester);
             if (host.Bonds.Find(requester) is not { } bond)
                 continue;
@@ -82,7 +82,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
             if (!bond.IsExtended && !CanServeRust(snapshot, bond))
                 continue;
             snapshot.IsForRust |= !bond.IsExtended;
-            var suffix = replica.History?.SuffixFor(host, requester, _forks.Remove(requester, out var fork) ? fork : null, anchor.Index, items);
+            var suffix = replica.History?.SuffixFor(host, requester, _forks.Remove(requester, out var fork) ? fork : null, lastIncluded.Index, items);
             Offer(requester, snapshot, voters, bond.IsExtended ? history : null, suffix);
         }
     }
@@ -123,7 +123,7 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
             // The requester's log has diverged, so report the last entry that both logs may share. The snapshot alone would not show the
             // requester that its entries are rolled back, because the snapshot may have a higher index.
-            if (LogDivergence.Before(host, last) is { } shared)
+            if (LogDivergence.FindDivergence(host, last) is { } shared)
                 host.Send(sender.Peer, SnapshotMessage.UnavailableFrame(shared));
         }
 
@@ -145,17 +145,17 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
     /// </summary>
     private void OfferCommitted(BondView requester)
     {
-        var anchor = host.Committed;
-        host.Resend(requester, anchor);
-        if (anchor.Index.IsZero)
+        var lastIncluded = host.Committed;
+        host.Resend(requester, lastIncluded);
+        if (lastIncluded.Index.IsZero)
             return; // nothing is committed, so the log entries suffice
-        Offer(requester.Peer, Retain(anchor, replica.Core.Freeze(anchor.Index.Value).Items), host.CommittedConfigEntry);
+        Offer(requester.Peer, Retain(lastIncluded, replica.Core.Freeze(lastIncluded.Index.Value).Items), host.CommittedConfigEntry);
     }
 
     private void Offer(
         PeerId requester, RetainedSnapshot snapshot, (LogIndex Index, ConfigEntry Entry)? voters, CausalHistory? history = null, LogSuffix? suffix = null)
     {
-        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.Anchor, snapshot.Count, SnapshotVoters.Of(voters), history, suffix));
+        host.Send(requester, SnapshotMessage.OfferFrame(snapshot.LastIncluded, snapshot.Count, SnapshotVoters.Of(voters), history, suffix));
         replica.Observer?.OnOffered();
     }
 
@@ -183,11 +183,11 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         return true;
     }
 
-    private RetainedSnapshot Retain(LogCursor anchor, Tree<StoredItem> items)
+    private RetainedSnapshot Retain(LogCursor lastIncluded, Tree<StoredItem> items)
     {
-        var snapshot = _retained.Find(s => s.Anchor == anchor);
+        var snapshot = _retained.Find(s => s.LastIncluded == lastIncluded);
         if (snapshot is null)
-            _retained.Add(snapshot = new RetainedSnapshot(anchor, items));
+            _retained.Add(snapshot = new RetainedSnapshot(lastIncluded, items));
         Renew(snapshot);
         if (_retained.Count > options.MaxRetainedSnapshots)
             _retained.Remove(_retained.Where(s => s != snapshot).MinBy(static s => (s.IsForRust, s.ExpiresAt))!); // the list has other snapshots
@@ -198,12 +198,12 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
 
     private void Serve(BondView sender, SnapshotMessage.Fetch fetch)
     {
-        var snapshot = _retained.Find(s => s.Anchor == fetch.Anchor);
+        var snapshot = _retained.Find(s => s.LastIncluded == fetch.LastIncluded);
         var count = Math.Min(fetch.End > fetch.Start ? fetch.End - fetch.Start : 0, (ulong)options.FetchBatchSize);
         if (snapshot is null || fetch.Start > (ulong)snapshot.Count || count > (ulong)snapshot.Count - fetch.Start)
         {
             if (sender.IsExtended)
-                host.Send(sender.Peer, SnapshotMessage.UnavailableFrame(fetch.Anchor));
+                host.Send(sender.Peer, SnapshotMessage.UnavailableFrame(fetch.LastIncluded));
             return;
         }
 
@@ -213,6 +213,6 @@ internal sealed class SnapshotProvider(ISyncHost host, Replica replica, Snapshot
         var start = (int)fetch.Start; // checked against the item count above
         var items = snapshot.GetChunk(
             start, (int)count, sender.IsExtended ? options.ChunkSoftLimitBytes : MaxRustResponseBytes, isForRust: !sender.IsExtended);
-        host.Send(sender.Peer, SnapshotMessage.ChunkFrame(fetch.Anchor, start, items));
+        host.Send(sender.Peer, SnapshotMessage.ChunkFrame(fetch.LastIncluded, start, items));
     }
 }

@@ -112,7 +112,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
     /// <summary>Returns the node-wide readiness state, and starts probing the seeds at which no node is known.</summary>
     public ReadinessContext GetContext()
     {
-        var (catalog, faults, since) = (discovery.Catalog, discovery.Node.Faults.Current, discovery.Contacts.SinceFirstContact);
+        var (catalog, faults, since) = (discovery.Catalog, discovery.Node.Faults.Current, discovery.InitialSync.SinceFirstContact);
         var (coverage, problem) = Evaluate(catalog, hasSynced: since is not null);
         return new ReadinessContext(coverage, Now)
         {
@@ -124,7 +124,7 @@ internal sealed class SeedTracker(DiscoveryDriver discovery)
 
     private (PeerCoverage, string?) Evaluate(Catalog catalog, bool hasSynced)
     {
-        var contacts = discovery.Contacts.TimeLeft();
+        var contacts = discovery.InitialSync.TimeLeft();
         lock (_lock)
         {
             var absent = _names.Count == 0 ? [] : ProbeAbsent(_names.SelectMany(static n => n.Seeds ?? []), [.. catalog.SignedPeers.Select(static p => p.Entry)]);

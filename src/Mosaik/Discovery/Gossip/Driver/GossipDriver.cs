@@ -22,7 +22,7 @@ namespace Mosaik.Discovery.Gossip.Driver;
 /// </remarks>
 internal sealed partial class GossipDriver : IGossip, IProtocolHandler
 {
-    private const int ItemsPerTurn = 64;
+    private const int MaxItemsPerIteration = 64;
 
     private readonly GossipContext _context;
     private readonly GossipCore _core;
@@ -129,7 +129,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
         }
 
         didWork |= ProcessLane(Lane.Dials) | ProcessInbound();
-        for (var i = 0; i < ItemsPerTurn && _timers.TryTakeDue(Now, out var due); i++)
+        for (var i = 0; i < MaxItemsPerIteration && _timers.TryTakeDue(Now, out var due); i++)
         {
             didWork = true;
             if (due.Timer is { } timer)
@@ -146,7 +146,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     private bool ProcessLane(Lane lane)
     {
         var count = 0;
-        while (count < ItemsPerTurn && !_stopping && _inbox.TryTake(lane, out var action))
+        while (count < MaxItemsPerIteration && !_stopping && _inbox.TryTake(lane, out var action))
         {
             count++;
             action();
@@ -158,7 +158,7 @@ internal sealed partial class GossipDriver : IGossip, IProtocolHandler
     private bool ProcessInbound()
     {
         var count = 0;
-        while (count < ItemsPerTurn && !_stopping && _inbox.TryTake(out var inbound))
+        while (count < MaxItemsPerIteration && !_stopping && _inbox.TryTake(out var inbound))
         {
             count++;
             if (inbound.Message is { } message)

@@ -18,7 +18,7 @@ internal sealed class GossipCore
     private readonly PeerId _me;
     private readonly GossipOptions _options;
     private readonly RandomSource _random;
-    private readonly bool _upstreamExact;
+    private readonly bool _emulatesIrohGossip;
     private readonly List<GossipEffect> _effects = [];
     private readonly Dictionary<TopicId, TopicCore> _topics = [];
     private readonly List<TopicId> _order = [];
@@ -29,14 +29,14 @@ internal sealed class GossipCore
     /// <param name="myData">The peer data that this node advertises, or null for none.</param>
     /// <param name="options">Settings.</param>
     /// <param name="random">The random source that seeds each topic's random number generator.</param>
-    /// <param name="upstreamExact">Whether to behave exactly like iroh-gossip. Only the simulator sets this.</param>
-    public GossipCore(PeerId me, PeerData? myData, GossipOptions options, RandomSource random, bool upstreamExact = false)
+    /// <param name="emulatesIrohGossip">Whether to behave exactly like iroh-gossip. Only the simulator sets this.</param>
+    public GossipCore(PeerId me, PeerData? myData, GossipOptions options, RandomSource random, bool emulatesIrohGossip = false)
     {
         _me = me;
         _myData = myData;
         _options = options;
         _random = random;
-        _upstreamExact = upstreamExact;
+        _emulatesIrohGossip = emulatesIrohGossip;
     }
 
     /// <summary>Provides the measured round-trip times, which are added to the protocol timeouts.</summary>
@@ -62,7 +62,7 @@ internal sealed class GossipCore
     {
         if (!_topics.TryGetValue(topic, out var core))
         {
-            core = new TopicCore(topic, _me, _myData, _options, Xoshiro256.Fork(_random), _upstreamExact, RoundTrips, _effects);
+            core = new TopicCore(topic, _me, _myData, _options, Xoshiro256.Fork(_random), _emulatesIrohGossip, RoundTrips, _effects);
             _topics.Add(topic, core);
             _order.Add(topic);
         }

@@ -7,14 +7,14 @@ internal sealed partial class HyParViewCore
 {
     private void OnJoin(PeerId joiner, JoinMessage message)
     {
-        if (joiner == _me && !_upstreamExact)
+        if (joiner == _me && !_emulatesIrohGossip)
             return;
         // A Join from an existing neighbor means that the neighbor has restarted. Clear any request that is still pending from before the
         // restart, because a pending request would suppress the reply.
-        if (_active.Contains(joiner) && !_upstreamExact)
+        if (_active.Contains(joiner) && !_emulatesIrohGossip)
         {
             _pending.Remove(joiner);
-            _answered.Remove(joiner);
+            _repliedTo.Remove(joiner);
         }
 
         var data = LimitPeerData(joiner, message.Data);
@@ -30,7 +30,7 @@ internal sealed partial class HyParViewCore
     private void OnForwardJoin(PeerId from, ForwardJoinMessage message)
     {
         var joiner = message.Peer.Id;
-        if (joiner == _me && !_upstreamExact)
+        if (joiner == _me && !_emulatesIrohGossip)
             return;
         var data = LimitPeerData(from, message.Peer.Data);
         var ttl = Math.Min(message.Ttl, _options.ActiveRandomWalkLength);

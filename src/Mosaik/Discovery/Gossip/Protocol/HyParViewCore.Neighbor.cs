@@ -8,9 +8,9 @@ internal sealed partial class HyParViewCore
 {
     private void OnNeighbor(PeerId from, NeighborMessage message)
     {
-        Touch(from);
+        MarkForCleanup(from);
         var isReply = _pending.Remove(from) && !TryAcceptRepeatedRequest(from);
-        _answered.Remove(from);
+        _repliedTo.Remove(from);
         // A reply is late if this node sent Disconnect while the reply was in flight. The peer will drop this node when the Disconnect
         // arrives, so do not add the peer as a neighbor.
         var isLate = _lateReplyExpected.Remove(from) && !isReply && !_active.Contains(from);
@@ -21,9 +21,9 @@ internal sealed partial class HyParViewCore
 
     private void OnDisconnect(PeerId from, DisconnectMessage message)
     {
-        Touch(from);
+        MarkForCleanup(from);
         var isRefusal = _pending.Remove(from);
-        _answered.Remove(from);
+        _repliedTo.Remove(from);
         _lateReplyExpected.Remove(from);
         if (_active.Contains(from))
         {
@@ -31,7 +31,7 @@ internal sealed partial class HyParViewCore
         }
         else if (message.IsAlive && _passive.Contains(from))
         {
-            _aliveMarks.Add(from);
+            _knownAlive.Add(from);
             if (isRefusal)
                 _refused.Add(from);
         }
@@ -43,7 +43,7 @@ internal sealed partial class HyParViewCore
     /// </summary>
     private void DisconnectIfNotNeighbor(PeerId peer)
     {
-        if (_upstreamExact || _active.Contains(peer) || _pending.Contains(peer) || _disconnectSent.Contains(peer))
+        if (_emulatesIrohGossip || _active.Contains(peer) || _pending.Contains(peer) || _disconnectSent.Contains(peer))
             return;
         AddBounded(_disconnectSent, peer);
         _effects.Send(peer, new DisconnectMessage(true));
@@ -56,7 +56,7 @@ internal sealed partial class HyParViewCore
     /// Otherwise two nodes that mistake replies for requests would reply to each other indefinitely.
     /// </summary>
     private bool TryAcceptRepeatedRequest(PeerId peer) =>
-        !_upstreamExact && _answered.Contains(peer) && _repeatedRequests.Count < MaxRemembered && _repeatedRequests.Add(peer);
+        !_emulatesIrohGossip && _repliedTo.Contains(peer) && _repeatedRequests.Count < MaxRemembered && _repeatedRequests.Add(peer);
 
     private static void AddBounded(HashSet<PeerId> peers, PeerId peer)
     {

@@ -27,7 +27,7 @@ internal sealed partial class HyParViewCore
 
     private void OnShuffle(PeerId from, ShuffleMessage message)
     {
-        if (message.Origin == _me && !_upstreamExact)
+        if (message.Origin == _me && !_emulatesIrohGossip)
             return; // correct peers never forward a shuffle to its origin
         var nodes = LimitPeerData(from, message.Nodes);
         var ttl = Math.Min(message.Ttl, _options.ShuffleRandomWalkLength);

@@ -35,9 +35,9 @@ internal sealed partial class HyParViewCore
                 RemoveCore(victim, RemovalReason.Evicted);
             }
 
-            Touch(peer);
+            MarkForCleanup(peer);
             _passive.Remove(peer);
-            _aliveMarks.Remove(peer);
+            _knownAlive.Remove(peer);
             _lateReplyExpected.Remove(peer);
             _disconnectSent.Remove(peer);
             _active.Add(peer);
@@ -48,15 +48,15 @@ internal sealed partial class HyParViewCore
             return true;
         SendNeighbor(peer, priority);
         if (reply == Reply.ToRequest)
-            _answered.Add(peer);
+            _repliedTo.Add(peer);
         return true;
     }
 
     private void SendNeighbor(PeerId peer, NeighborPriority priority)
     {
-        if (peer == _me && !_upstreamExact)
+        if (peer == _me && !_emulatesIrohGossip)
             return;
-        Touch(peer);
+        MarkForCleanup(peer);
         if (_pending.Add(peer))
             _effects.Send(peer, new NeighborMessage(priority, _myData));
     }
@@ -71,7 +71,7 @@ internal sealed partial class HyParViewCore
         if (_passive.Count >= _options.PassiveViewCapacity && _passive.Pick(_random) is { } evicted)
         {
             _passive.Remove(evicted);
-            Touch(evicted);
+            MarkForCleanup(evicted);
         }
 
         _passive.Add(peer);
@@ -81,7 +81,7 @@ internal sealed partial class HyParViewCore
     {
         if (peer == _me)
             return; // ignore data about this node
-        Touch(peer);
+        MarkForCleanup(peer);
         if (data is null)
             return;
         var isSame = _peerData.TryGetValue(peer, out var known) && known.Equals(data);
@@ -98,22 +98,22 @@ internal sealed partial class HyParViewCore
 
     private void RemoveCore(PeerId peer, RemovalReason reason)
     {
-        Touch(peer);
+        MarkForCleanup(peer);
         _active.Remove(peer);
         _effects.Emit(new GossipEvent.NeighborDown(peer));
-        if (!_upstreamExact)
+        if (!_emulatesIrohGossip)
             CloseExchange(peer, reason);
         if (reason == RemovalReason.Evicted)
             SendDisconnect(peer, isAlive: true);
         else
             _effects.DisconnectPeer(peer);
         var isKept = reason is RemovalReason.Evicted or RemovalReason.Disconnected
-            || (reason == RemovalReason.ConnectionClosed && _aliveMarks.Remove(peer));
+            || (reason == RemovalReason.ConnectionClosed && _knownAlive.Remove(peer));
         if (!isKept)
             return;
         AddPassive(peer, _peerData.GetValueOrDefault(peer));
         if (reason != RemovalReason.ConnectionClosed)
-            _aliveMarks.Add(peer); // keep the peer in the passive view when its connection closes
+            _knownAlive.Add(peer); // keep the peer in the passive view when its connection closes
     }
 
     /// <summary>
@@ -122,8 +122,8 @@ internal sealed partial class HyParViewCore
     /// </summary>
     private void CloseExchange(PeerId peer, RemovalReason reason)
     {
-        var owesAnswer = _pending.Remove(peer) && !_answered.Contains(peer);
-        _answered.Remove(peer);
+        var owesAnswer = _pending.Remove(peer) && !_repliedTo.Contains(peer);
+        _repliedTo.Remove(peer);
         if (owesAnswer && reason == RemovalReason.Evicted)
             AddBounded(_lateReplyExpected, peer);
     }
@@ -139,7 +139,7 @@ internal sealed partial class HyParViewCore
     /// <summary>Sends a neighbor request to one passive peer if the active view has a free slot.</summary>
     private void Refill(PeerId? skip)
     {
-        var load = _active.Count + (_upstreamExact ? _pending.Count : _pending.Count(p => !_active.Contains(p)));
+        var load = _active.Count + (_emulatesIrohGossip ? _pending.Count : _pending.Count(p => !_active.Contains(p)));
         if (load >= _options.ActiveViewCapacity)
             return;
         if (_passive.Pick(_random, p => p != skip && !_pending.Contains(p) && !HasRefused(p)) is not { } candidate)
@@ -155,5 +155,5 @@ internal sealed partial class HyParViewCore
     /// ShuffleReply, which triggers another request, so asking the same peers again would cause a message loop. Always false if this node
     /// has no neighbors, because its requests then have high priority and cannot be refused.
     /// </summary>
-    private bool HasRefused(PeerId peer) => !_upstreamExact && _active.Count > 0 && _refused.Contains(peer);
+    private bool HasRefused(PeerId peer) => !_emulatesIrohGossip && _active.Count > 0 && _refused.Contains(peer);
 }

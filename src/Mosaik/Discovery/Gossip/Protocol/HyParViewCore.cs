@@ -31,31 +31,31 @@ internal sealed partial class HyParViewCore
     private readonly PeerId _me;
     private readonly GossipOptions _options;
     private readonly RandomSource _random;
-    private readonly bool _upstreamExact;
+    private readonly bool _emulatesIrohGossip;
     private readonly TopicEffects _effects;
     private readonly int _maxPeerData;
     private readonly PeerSet _active = new();
     private readonly PeerSet _passive = new();
     private readonly HashSet<PeerId> _pending = [];
-    private readonly HashSet<PeerId> _aliveMarks = [];
+    private readonly HashSet<PeerId> _knownAlive = [];
     private readonly HashSet<PeerId> _refused = [];
-    private readonly HashSet<PeerId> _answered = []; // the subset of _pending that was sent a reply, not a request
+    private readonly HashSet<PeerId> _repliedTo = []; // the subset of _pending that was sent a reply, not a request
     private readonly HashSet<PeerId> _repeatedRequests = [];
     private readonly HashSet<PeerId> _lateReplyExpected = [];
     private readonly HashSet<PeerId> _disconnectSent = [];
     private readonly Dictionary<PeerId, PeerData> _peerData = [];
-    private readonly List<PeerId> _touched = [];
+    private readonly List<PeerId> _cleanupCandidates = [];
     private PeerData? _myData;
     private bool _shuffleScheduled;
 
     public HyParViewCore(
-        PeerId me, PeerData? myData, GossipOptions options, RandomSource random, bool upstreamExact, TopicEffects effects)
+        PeerId me, PeerData? myData, GossipOptions options, RandomSource random, bool emulatesIrohGossip, TopicEffects effects)
     {
         _me = me;
         _myData = myData;
         _options = options;
         _random = random;
-        _upstreamExact = upstreamExact;
+        _emulatesIrohGossip = emulatesIrohGossip;
         _effects = effects;
         _maxPeerData = PeerData.LimitFor(options.MaxMessageSize);
     }
@@ -73,7 +73,7 @@ internal sealed partial class HyParViewCore
     public IReadOnlyCollection<PeerId> Pending => _pending;
 
     /// <summary>Passive peers known to be alive, which stay in the view when their connection closes.</summary>
-    public IReadOnlyCollection<PeerId> AliveMarks => _aliveMarks;
+    public IReadOnlyCollection<PeerId> KnownAlive => _knownAlive;
 
     /// <summary>The peers whose peer data is stored.</summary>
     public IReadOnlyCollection<PeerId> Known => _peerData.Keys;
@@ -86,7 +86,7 @@ internal sealed partial class HyParViewCore
     {
         foreach (var peer in peers)
         {
-            if (peer != _me || _upstreamExact)
+            if (peer != _me || _emulatesIrohGossip)
                 _effects.Send(peer, new JoinMessage(_myData));
         }
 
@@ -141,8 +141,8 @@ internal sealed partial class HyParViewCore
             case GossipTimer.PendingNeighbor { Peer: var peer }:
                 if (_pending.Remove(peer))
                 {
-                    _answered.Remove(peer);
-                    Touch(peer);
+                    _repliedTo.Remove(peer);
+                    MarkForCleanup(peer);
                     _passive.Remove(peer);
                     Refill(null);
                 }
@@ -156,11 +156,11 @@ internal sealed partial class HyParViewCore
     /// <summary>Handles a lost connection or a failed dial.</summary>
     public void OnPeerDisconnected(PeerId peer)
     {
-        Touch(peer);
+        MarkForCleanup(peer);
         ClearExchangeState(peer);
         if (_active.Contains(peer))
             RemoveActive(peer, RemovalReason.ConnectionClosed);
-        else if (!_aliveMarks.Remove(peer))
+        else if (!_knownAlive.Remove(peer))
             _passive.Remove(peer);
         Finish();
     }
@@ -171,9 +171,9 @@ internal sealed partial class HyParViewCore
     /// </summary>
     public void OnConnectionsEnded(PeerId peer)
     {
-        Touch(peer);
+        MarkForCleanup(peer);
         ClearExchangeState(peer);
-        _aliveMarks.Remove(peer);
+        _knownAlive.Remove(peer);
         if (_active.Contains(peer))
             RemoveActive(peer, RemovalReason.ConnectionClosed);
         Finish();
@@ -212,7 +212,7 @@ internal sealed partial class HyParViewCore
     private void ClearExchangeState(PeerId peer)
     {
         _pending.Remove(peer);
-        _answered.Remove(peer);
+        _repliedTo.Remove(peer);
         _repeatedRequests.Remove(peer);
         _lateReplyExpected.Remove(peer);
         _disconnectSent.Remove(peer);
@@ -227,11 +227,11 @@ internal sealed partial class HyParViewCore
         }
 
         // Discard the state of peers that are no longer active, passive or pending.
-        foreach (var peer in _touched)
+        foreach (var peer in _cleanupCandidates)
         {
             if (!_passive.Contains(peer))
             {
-                _aliveMarks.Remove(peer);
+                _knownAlive.Remove(peer);
                 _refused.Remove(peer);
             }
 
@@ -239,7 +239,7 @@ internal sealed partial class HyParViewCore
                 _peerData.Remove(peer);
         }
 
-        _touched.Clear();
+        _cleanupCandidates.Clear();
         Check();
     }
 
@@ -254,5 +254,5 @@ internal sealed partial class HyParViewCore
             Invariant.Holds(!_passive.Contains(_active.Items[i]));
     }
 
-    private void Touch(PeerId peer) => _touched.Add(peer);
+    private void MarkForCleanup(PeerId peer) => _cleanupCandidates.Add(peer);
 }

@@ -84,7 +84,7 @@ internal sealed partial class PlumTreeCore
         _pruningSince = now;
     }
 
-    private bool MayPrune(MessageId id) => _upstreamExact || id == _pruningPayload;
+    private bool MayPrune(MessageId id) => _emulatesIrohGossip || id == _pruningPayload;
 
     private void Prune(PeerId peer)
     {

@@ -41,7 +41,7 @@ internal sealed partial class PlumTreeCore
 
     private readonly GossipOptions _options;
     private readonly Func<PeerId, bool> _isActive;
-    private readonly bool _upstreamExact;
+    private readonly bool _emulatesIrohGossip;
     private readonly TopicEffects _effects;
     private readonly SortedPeers _eager = new();
     private readonly SortedPeers _lazy = new();
@@ -55,11 +55,11 @@ internal sealed partial class PlumTreeCore
     private TimeSpan _nextDispatch;
     private bool _sweepScheduled;
 
-    public PlumTreeCore(GossipOptions options, Func<PeerId, bool> isActive, bool upstreamExact, TopicEffects effects)
+    public PlumTreeCore(GossipOptions options, Func<PeerId, bool> isActive, bool emulatesIrohGossip, TopicEffects effects)
     {
         _options = options;
         _isActive = isActive;
-        _upstreamExact = upstreamExact;
+        _emulatesIrohGossip = emulatesIrohGossip;
         _effects = effects;
     }
 
@@ -176,7 +176,7 @@ internal sealed partial class PlumTreeCore
         _effects.Schedule(_options.CacheSweepInterval, new GossipTimer.Sweep());
     }
 
-    private bool IsNeighbor(PeerId peer) => _upstreamExact || _isActive(peer);
+    private bool IsNeighbor(PeerId peer) => _emulatesIrohGossip || _isActive(peer);
 
     private void ToEager(PeerId peer)
     {
@@ -215,7 +215,7 @@ internal sealed partial class PlumTreeCore
         _dispatchScheduled = true;
         // Send advertisements promptly when traffic is low. Under load, batch them, because they would otherwise make up most of the
         // messages.
-        var wait = _upstreamExact || now + _options.DispatchTimeout >= _nextDispatch
+        var wait = _emulatesIrohGossip || now + _options.DispatchTimeout >= _nextDispatch
             ? _options.DispatchTimeout
             : _nextDispatch - now;
         _nextDispatch = now + wait + _options.DispatchInterval;

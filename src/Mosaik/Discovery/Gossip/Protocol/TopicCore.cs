@@ -13,7 +13,7 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 internal sealed class TopicCore
 {
     private readonly List<GossipEffect> _effects;
-    private readonly bool _upstreamExact;
+    private readonly bool _emulatesIrohGossip;
 
     public TopicCore(
         TopicId id,
@@ -21,15 +21,15 @@ internal sealed class TopicCore
         PeerData? myData,
         GossipOptions options,
         RandomSource random,
-        bool upstreamExact,
+        bool emulatesIrohGossip,
         RoundTrips roundTrips,
         List<GossipEffect> effects)
     {
         _effects = effects;
-        _upstreamExact = upstreamExact;
+        _emulatesIrohGossip = emulatesIrohGossip;
         var topicEffects = new TopicEffects(id, effects);
-        Membership = new HyParViewCore(me, myData, options, random, upstreamExact, topicEffects) { RoundTrips = roundTrips };
-        Broadcasts = new PlumTreeCore(options, Membership.IsActive, upstreamExact, topicEffects) { RoundTrips = roundTrips };
+        Membership = new HyParViewCore(me, myData, options, random, emulatesIrohGossip, topicEffects) { RoundTrips = roundTrips };
+        Broadcasts = new PlumTreeCore(options, Membership.IsActive, emulatesIrohGossip, topicEffects) { RoundTrips = roundTrips };
     }
 
     public HyParViewCore Membership { get; }
@@ -91,6 +91,6 @@ internal sealed class TopicCore
         }
 
         Invariant.Holds(
-            _upstreamExact || Broadcasts.Eager.Count + Broadcasts.Lazy.Count == Membership.Active.Count, "every neighbor is eager or lazy");
+            _emulatesIrohGossip || Broadcasts.Eager.Count + Broadcasts.Lazy.Count == Membership.Active.Count, "every neighbor is eager or lazy");
     }
 }

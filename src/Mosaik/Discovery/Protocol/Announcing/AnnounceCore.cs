@@ -36,7 +36,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     public const int MaxJoinsBetweenRounds = 3;
 
     /// <summary>The minimum time between an announcement and its repetition for new neighbors.</summary>
-    public static readonly TimeSpan Window = TimeSpan.FromMilliseconds(100);
+    public static readonly TimeSpan ReannounceWindow = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// How long to wait for a join to succeed, or for gossip to replace a lost last neighbor, before joining more peers. Unnecessary joins
@@ -68,7 +68,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     private double _backoffSeconds = FirstBackoffSeconds;
     private bool _hasHadNeighbor;
     private bool _started;
-    private bool _restamping;
+    private bool _isNewVersionRequested;
     private bool _hasLeft;
 
     /// <summary>The actions that the caller must perform.</summary>
@@ -108,7 +108,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     {
         _published = version;
         IsOversized = isOversized;
-        _restamping = false;
+        _isNewVersionRequested = false;
         if (!IsIsolated && (_announced is not { } announced || version.IsNewerThan(announced)))
             Announce(now);
     }
@@ -126,11 +126,11 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         _hasHadNeighbor = true;
         _pendingJoins.Remove(id);
         _queuedJoins.Clear();
-        _reannounceAt ??= _announcedAt is { } last && now.Monotonic - last < Window ? last + Window : now.Monotonic;
+        _reannounceAt ??= _announcedAt is { } last && now.Monotonic - last < ReannounceWindow ? last + ReannounceWindow : now.Monotonic;
         if (IsOversized || wasIsolated)
-            Effects.Refreshes.Add(id);
+            Effects.PeersToResync.Add(id);
         else if (!isKnown)
-            Effects.Observed.Add(id);
+            Effects.UnknownNeighbors.Add(id);
         ReannounceIfDue(now);
     }
 
@@ -150,7 +150,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         if (IsIsolated)
             RestartBackoff(now.Monotonic);
         else
-            Effects.Refreshes.Add(AnyNeighbor());
+            Effects.PeersToResync.Add(AnyNeighbor());
     }
 
     /// <summary>
@@ -222,7 +222,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             return;
         _uninformedPeers++;
         if (ReannounceDivisor * _uninformedPeers > peers && !IsIsolated && !IsOversized)
-            Restamp();
+            RequestNewVersion();
     }
 
     /// <summary>Records that a peer's announcement arrived, so the peer is in this partition and need not be joined.</summary>
@@ -236,7 +236,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     /// Joins a peer that had disappeared and has now responded. The peer may be on the other side of a partition, so it is joined even
     /// though this node has neighbors.
     /// </summary>
-    public void OnFound(PeerId id)
+    public void OnMissingPeerFound(PeerId id)
     {
         if (_started && !_hasLeft && !IsIsolated && !_neighbors.Contains(id))
             Effects.Joins.Add(id);
@@ -266,7 +266,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
     {
         RetryIfIsolated(now);
         if (!IsIsolated && !_hasLeft)
-            Effects.Refreshes.Add(AnyNeighbor());
+            Effects.PeersToResync.Add(AnyNeighbor());
     }
 
     /// <summary>Stops all announcing and joining.</summary>
@@ -308,14 +308,14 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
         else
         {
             _reannounceAt = null;
-            Restamp();
+            RequestNewVersion();
         }
     }
 
-    private void Restamp()
+    private void RequestNewVersion()
     {
-        Effects.Restamp |= !_restamping && !_hasLeft;
-        _restamping = true;
+        Effects.RenewVersion |= !_isNewVersionRequested && !_hasLeft;
+        _isNewVersionRequested = true;
     }
 
     /// <summary>Cancels the joins that have timed out. Catalog sync retries will reach those peers later.</summary>
@@ -325,7 +325,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             return;
         foreach (var id in _pendingJoins.Order())
         {
-            Effects.Withdrawn.Add(id);
+            Effects.WithdrawnJoins.Add(id);
             OnUnreachable(id);
         }
         _pendingJoins.Clear();
@@ -338,7 +338,7 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             return;
         if (IsOversized)
         {
-            Effects.Refreshes.AddRange(_neighbors);
+            Effects.PeersToResync.AddRange(_neighbors);
             return;
         }
         Effects.Announce = true;

@@ -9,27 +9,27 @@ internal sealed class AnnounceEffects
     public bool Announce { get; set; }
 
     /// <summary>Whether to sign a new version of the local entry, which is then announced.</summary>
-    public bool Restamp { get; set; }
+    public bool RenewVersion { get; set; }
 
     /// <summary>The peers to ask to become gossip neighbors.</summary>
     public List<PeerId> Joins { get; } = [];
 
     /// <summary>The peers whose pending join requests must be canceled.</summary>
-    public List<PeerId> Withdrawn { get; } = [];
+    public List<PeerId> WithdrawnJoins { get; } = [];
 
     /// <summary>New gossip neighbors that are not in the catalog. Each needs a catalog sync, unless it has been synced before.</summary>
-    public List<PeerId> Observed { get; } = [];
+    public List<PeerId> UnknownNeighbors { get; } = [];
 
     /// <summary>The peers that need a catalog sync, even if they have been synced before.</summary>
-    public List<PeerId> Refreshes { get; } = [];
+    public List<PeerId> PeersToResync { get; } = [];
 
     public void Clear()
     {
         Announce = false;
-        Restamp = false;
+        RenewVersion = false;
         Joins.Clear();
-        Withdrawn.Clear();
-        Observed.Clear();
-        Refreshes.Clear();
+        WithdrawnJoins.Clear();
+        UnknownNeighbors.Clear();
+        PeersToResync.Clear();
     }
 }

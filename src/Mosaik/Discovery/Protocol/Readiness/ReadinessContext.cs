@@ -38,15 +38,15 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
     /// Returns how long a component has been able to connect to its peers. This is the shorter of <paramref name="age"/> (the time since
     /// the component was opened) and <see cref="SinceFirstContact"/>.
     /// </summary>
-    public TimeSpan TimeToJoin(TimeSpan age) => SinceFirstContact < age ? SinceFirstContact.Value : age;
+    public TimeSpan TimeSpentJoining(TimeSpan age) => SinceFirstContact < age ? SinceFirstContact.Value : age;
 
     /// <summary>
     /// Whether this node can assume that it has discovered all running replicas. The check includes a grace period, because replicas that
     /// start simultaneously need some time to open their ports.
     /// </summary>
     /// <param name="age">How long the calling component has been open.</param>
-    public bool HasFoundAll(TimeSpan age) =>
-        HasQuorum || (PeerCoverage == PeerCoverage.Complete && TimeToJoin(age) >= JoinTimeout) || (PeerCoverage == PeerCoverage.Searching && TimeToJoin(age) >= IsolationTimeout);
+    public bool HasFoundAllReplicas(TimeSpan age) =>
+        HasQuorum || (PeerCoverage == PeerCoverage.Complete && TimeSpentJoining(age) >= JoinTimeout) || (PeerCoverage == PeerCoverage.Searching && TimeSpentJoining(age) >= IsolationTimeout);
 
     /// <summary>
     /// Evaluates the initial readiness of a component that needs no quorum. Such a component still waits for the other replicas, because it
@@ -58,6 +58,6 @@ internal sealed record ReadinessContext(PeerCoverage PeerCoverage, TimeSpan Upti
     {
         if (AwaitsFirstContact)
             return ComponentReadiness.WithoutPeers("has not reached the other replicas");
-        return isJoining && TimeToJoin(age) < JoinTimeout ? ComponentReadiness.NotReady("is connecting to the other replicas") : ComponentReadiness.Ready;
+        return isJoining && TimeSpentJoining(age) < JoinTimeout ? ComponentReadiness.NotReady("is connecting to the other replicas") : ComponentReadiness.Ready;
     }
 }

@@ -24,7 +24,7 @@ internal sealed class RustPeerPings
 
     private TimeSpan _next;
     private TimeSpan _end;
-    private int _turn;
+    private int _roundRobinIndex;
 
     /// <summary>Starts or extends the ping period.</summary>
     public void Begin(TimeSpan now)
@@ -46,8 +46,8 @@ internal sealed class RustPeerPings
         PeerId[] peers = [.. rustPeers];
         for (var i = 0; i < Math.Min(MaxPerRound, peers.Length); i++)
         {
-            _turn = (_turn + 1) % peers.Length;
-            pings.Add(peers[_turn]);
+            _roundRobinIndex = (_roundRobinIndex + 1) % peers.Length;
+            pings.Add(peers[_roundRobinIndex]);
         }
     }
 }

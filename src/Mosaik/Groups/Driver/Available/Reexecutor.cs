@@ -26,7 +26,7 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 
     // True at the start and after an unsuccessful batch. This node may have been offline, so other members may have re-executed many of the
     // commands already.
-    private bool _mayLag = true;
+    private bool _mayBeBehind = true;
 
     protected override bool IsFinished => _done.Count >= divergence.Lost.Count;
 
@@ -71,13 +71,13 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
         if (!driver.IsOnline)
             return NotSubmitted;
         var (lost, commands, bytes, leftOut) = (divergence.Lost, new List<ReadOnlyMemory<byte>>(), 0L, 0);
-        var at = _mayLag ? FirstPending() : _done.Count;
+        var at = _mayBeBehind ? FirstPending() : _done.Count;
         var last = Math.Min(lost.Count, at + MaxBatchCommands);
         for (; at < last && bytes < MaxBatchBytes && (commands.Count == 0 || machine.Reconsidering is null); at++)
         {
-            if (!machine.TryDecode(lost[at].Bytes.Span, out var own, out var command))
+            if (!machine.TryDecode(lost[at].Bytes.Span, out var originalId, out var command))
                 throw new MosaikDecodeException($"an applied command is not a valid {typeof(TCommand).DisplayName()}", 0);
-            var id = own ?? IdOf(at);
+            var id = originalId ?? IdOf(at);
             if (IsApplied(id))
                 continue;
             if (Encode(command, id) is not { } encoded)
@@ -99,8 +99,8 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 
     protected override void OnBatchCompleted(BatchOutcome outcome)
     {
-        _mayLag = outcome != BatchOutcome.Executed;
-        if (!_mayLag)
+        _mayBeBehind = outcome != BatchOutcome.Executed;
+        if (!_mayBeBehind)
             _done = _submitted;
     }
 

@@ -27,8 +27,8 @@ internal sealed partial class BondManager
             code = AcceptOrReject(handshake);
             return true;
         }).ConfigureAwait(false);
-        if (handshake.Explanation is { } explanation)
-            await ExplainAsync(link, explanation).ConfigureAwait(false);
+        if (handshake.RejectionResponse is { } explanation)
+            await SendRejectionResponseAsync(link, explanation).ConfigureAwait(false);
         return wasHandled ? code : CloseCode.GroupNotFound;
     }
 
@@ -53,17 +53,17 @@ internal sealed partial class BondManager
             return CloseCode.GroupNotAllowed;
         if (handshake.Link.Connection.CloseInfo is not null)
             return CloseCode.Cancelled; // the peer disconnected during validation
-        if (!AdmitsLevel(peer, extension))
+        if (!HasCompatibleFeatureLevel(peer, extension))
         {
             // Send a response so that the peer can see why it was rejected. Omit the response for older versions without feature levels,
             // because they would treat it as an acceptance.
-            handshake.Explanation = extension?.Profile.Levels is null ? null : EncodeResponse(handshake.Link, []);
+            handshake.RejectionResponse = extension?.Profile.Levels is null ? null : EncodeResponse(handshake.Link, []);
             return CloseCode.GroupNotAllowed;
         }
 
-        if (!AdmitsTypes(handshake.Caller, extension))
+        if (!HasCompatibleTypes(handshake.Caller, extension))
         {
-            handshake.Explanation = EncodeResponse(handshake.Link, []);
+            handshake.RejectionResponse = EncodeResponse(handshake.Link, []);
             return CloseCode.GroupNotAllowed;
         }
 
@@ -94,6 +94,6 @@ internal sealed partial class BondManager
     private sealed record InboundHandshake(Link Link, BondHandshake.End Body, SignedPeerEntry Caller, bool HasValidTickets, bool HasValidProof)
     {
         /// <summary>The response that a rejected peer receives before the link is closed, or null to send none.</summary>
-        public byte[]? Explanation { get; set; }
+        public byte[]? RejectionResponse { get; set; }
     }
 }

@@ -181,7 +181,7 @@ internal sealed partial class BondManager
         var number = ++_lastBond;
         var entry = _context.Discovery.Catalog.GetSigned(dial.Peer) ?? _evidence.GetValueOrDefault(dial.Peer)?.Entry;
         var isIncompatible = entry is not null && _table.IsCurrentDial(dial.Peer, dial.Number)
-            && !(AdmitsLevel(dial.Peer, response.Extension) && AdmitsTypes(entry, response.Extension));
+            && !(HasCompatibleFeatureLevel(dial.Peer, response.Extension) && HasCompatibleTypes(entry, response.Extension));
         if (isIncompatible)
             _table.OnDialFailed(dial.Peer, dial.Number, isRefused: true, _context.Now);
         var isWanted = !_stopped && entry is not null

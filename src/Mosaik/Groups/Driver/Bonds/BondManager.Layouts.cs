@@ -14,19 +14,19 @@ internal sealed partial class BondManager
 {
     private LayoutClaim? OwnClaim() => _context.Layouts is { } layouts ? ClaimOf(layouts) : null;
 
-    private bool AdmitsTypes(SignedPeerEntry peer, BondExtension? extension) =>
+    private bool HasCompatibleTypes(SignedPeerEntry peer, BondExtension? extension) =>
         _context.Layouts is not { } layouts || layouts.Admits(peer, extension, ClaimOf(layouts));
 
     private LayoutClaim ClaimOf(LayoutGuard layouts) => layouts.ClaimOf(_observer.Progress, All.Length + 1);
 
     /// <summary>Sends a handshake response to a rejected peer, and waits until the peer has read it and closed the link.</summary>
-    private async ValueTask ExplainAsync(Link link, byte[] answer)
+    private async ValueTask SendRejectionResponseAsync(Link link, byte[] response)
     {
         using var deadline = new Deadline(
             _context.TimeProvider, _context.Node.Options.HandshakeTimeout, "A group handshake", link.RemoteId, null, CancellationToken.None);
         try
         {
-            await link.SendRawAsync(answer, deadline).ConfigureAwait(false);
+            await link.SendRawAsync(response, deadline).ConfigureAwait(false);
             await link.ReceiveAsync(deadline).ConfigureAwait(false);
         }
         catch (Exception error) when (error is MosaikException or OperationCanceledException)

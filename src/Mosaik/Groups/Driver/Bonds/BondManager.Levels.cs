@@ -25,10 +25,10 @@ internal sealed partial class BondManager
     }
 
     /// <summary>Returns whether this node and the peer each support the other's active feature level. Logs the reason if they do not.</summary>
-    private bool AdmitsLevel(PeerId peer, BondExtension? extension)
+    private bool HasCompatibleFeatureLevel(PeerId peer, BondExtension? extension)
     {
         var (own, other) = (_observer.Profile, extension?.Profile ?? default);
-        if ((other.ActiveLevel <= own.MaxLevel && own.ActiveLevel <= other.MaxLevel) || HasOtherHistory(peer, extension))
+        if ((other.ActiveLevel <= own.MaxLevel && own.ActiveLevel <= other.MaxLevel) || HasDifferentHistory(peer, extension))
             return true;
         if (other.ActiveLevel > own.MaxLevel)
         {
@@ -50,7 +50,7 @@ internal sealed partial class BondManager
     // Members whose Raft logs have different origins (histories) exchange no log entries, so their feature levels need not match. Rejecting
     // such a bond would hide a split brain. It would also prevent nodes with old data from learning that a restored backup supersedes their
     // data.
-    private bool HasOtherHistory(PeerId peer, BondExtension? extension) =>
+    private bool HasDifferentHistory(PeerId peer, BondExtension? extension) =>
         extension is { History: { } theirs, Incarnation: { } incarnation } && _observer.History is { } own
         && HistoryRule.Compare(own, new(_context.LocalId, _context.Incarnation), theirs, new(peer, incarnation))
             is not (HistoryRelation.Compatible or HistoryRelation.Same);
@@ -62,7 +62,7 @@ internal sealed partial class BondManager
     {
         foreach (var bond in _observer.Profile.ActiveLevel > 1 ? All : [])
         {
-            if (!AdmitsLevel(bond.PeerId, bond.Extension))
+            if (!HasCompatibleFeatureLevel(bond.PeerId, bond.Extension))
                 bond.Close(CloseCode.GroupNotAllowed);
         }
     }

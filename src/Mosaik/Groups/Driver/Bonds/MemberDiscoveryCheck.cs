@@ -21,7 +21,7 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
     /// <summary>Returns whether the catalog lists all members. If not, the loop is woken when the result may have changed.</summary>
     public bool IsComplete(CatalogState catalog)
     {
-        var remaining = context.Discovery.Driver.Contacts.TimeLeft();
+        var remaining = context.Discovery.Driver.InitialSync.TimeLeft();
         NextDeadline = remaining > TimeSpan.Zero ? context.Now + remaining : null;
         if (remaining != TimeSpan.Zero || MayHaveRustMembers(catalog))
             return false;

@@ -29,7 +29,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
 
     private readonly Lock _lock = new();
     private readonly Queue<GroupCall> _calls = new();
-    private Func<OfflineOutcome?, Exception>? _closed;
+    private Func<OfflineOutcome?, Exception>? _createClosedError;
     private long _commands;
     private long _bytes;
     private long _maxBytes = MaxBytes;
@@ -62,7 +62,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     /// Whether the next call has commands that fit within the limits. Such a call will be dequeued soon, even if commands are currently
     /// paused.
     /// </summary>
-    public bool HasCommandNext
+    public bool HasPendingCommand
     {
         get
         {
@@ -81,7 +81,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     }
 
     /// <summary>Limits the bytes in flight to this member's share, because all members may write at the same time.</summary>
-    public void ShareWith(int peers) => Volatile.Write(ref _maxBytes, Math.Clamp(MaxGroupBytes / (peers + 1), MinBytes, MaxBytes));
+    public void SetPeerCount(int peers) => Volatile.Write(ref _maxBytes, Math.Clamp(MaxGroupBytes / (peers + 1), MinBytes, MaxBytes));
 
     /// <summary>Adds a call, or fails it if the queue is sealed or closed.</summary>
     public void Add(GroupCall call)
@@ -90,7 +90,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         bool shouldWake;
         lock (_lock)
         {
-            closed = _closed?.Invoke(OutcomeOf(call));
+            closed = _createClosedError?.Invoke(OutcomeOf(call));
             shouldWake = CanDequeue(call);
             if (closed is null)
                 _calls.Enqueue(call);
@@ -132,7 +132,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     public void Seal(Func<OfflineOutcome?, Exception> error)
     {
         lock (_lock)
-            _closed ??= error;
+            _createClosedError ??= error;
     }
 
     /// <summary>Rejects new calls, and fails the queued ones.</summary>
@@ -145,7 +145,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
         GroupCall[] waiting;
         lock (_lock)
         {
-            _closed ??= error;
+            _createClosedError ??= error;
             waiting = [.. _calls];
             _calls.Clear();
         }

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Driver.Calls;
 /// Deduplicates retried calls. The table stores the ids of the most recently applied calls. It also stores a call's result while a local
 /// caller is waiting for that call.
 /// </summary>
-/// <remarks>The group's event loop records applied calls. <see cref="Enter"/> and <see cref="Leave"/> may be called from any thread.</remarks>
+/// <remarks>The group's event loop records applied calls. <see cref="AddWaiter"/> and <see cref="RemoveWaiter"/> may be called from any thread.</remarks>
 /// <param name="capacity">How many ids are retained.</param>
 /// <param name="loop">The group's loop.</param>
 internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
@@ -39,23 +39,23 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
     }
 
     /// <summary>Registers a caller that awaits a call. Callers with the same id share one object.</summary>
-    public DeduplicatedCall Enter(UniqueId id)
+    public DeduplicatedCall AddWaiter(UniqueId id)
     {
         lock (_lock)
         {
             if (!_awaited.TryGetValue(id, out var call))
                 _awaited.Add(id, call = new DeduplicatedCall(id));
-            call.Waiting++;
+            call.WaiterCount++;
             return call;
         }
     }
 
     /// <summary>Unregisters a caller.</summary>
-    public void Leave(DeduplicatedCall call)
+    public void RemoveWaiter(DeduplicatedCall call)
     {
         lock (_lock)
         {
-            if (--call.Waiting == 0)
+            if (--call.WaiterCount == 0)
                 _awaited.Remove(call.Id);
         }
     }
@@ -85,7 +85,7 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
             {
                 call.Applied = null;
                 if (!isComplete && !_applied.Contains(call.Id))
-                    call.Gaps++;
+                    call.PossibleEvictions++;
             }
         }
     }
@@ -116,7 +116,7 @@ internal sealed class DeduplicatedCall(UniqueId id)
     public UniqueId Id => id;
 
     /// <summary>The number of waiting callers. Guarded by the table's lock.</summary>
-    public int Waiting { get; set; }
+    public int WaiterCount { get; set; }
 
     /// <summary>The result of the command, once this node has applied it.</summary>
     public AppliedCommand? Applied
@@ -129,7 +129,7 @@ internal sealed class DeduplicatedCall(UniqueId id)
     /// The number of installed snapshots from which this call's id may have been evicted. After such a snapshot, this node cannot determine
     /// whether the call was applied.
     /// </summary>
-    public int Gaps
+    public int PossibleEvictions
     {
         get => Volatile.Read(ref _gaps);
         set => Volatile.Write(ref _gaps, value);

@@ -86,17 +86,17 @@ internal class CommandCall(
     private sealed class Deduplicated(CommandCall call, TimeSpan now, RetrySettings settings, DeduplicatedCall deduplicated, CancellationToken cancellationToken)
         : Cancelable(call, call._commands, now, settings, cancellationToken)
     {
-        private int _gapsBeforeSending;
+        private int _evictionsBeforeSending;
 
         /// <summary>
         /// Whether this node has, since the first attempt, installed a snapshot that may include the command's effect but not its
         /// deduplication id.
         /// </summary>
-        public bool IdMayBeEvicted => WasSent && deduplicated.Gaps != _gapsBeforeSending;
+        public bool IdMayBeEvicted => WasSent && deduplicated.PossibleEvictions != _evictionsBeforeSending;
 
         public override bool IsAbandoned => base.IsAbandoned || deduplicated.Applied is not null || IdMayBeEvicted;
 
-        public override void OnSubmitting() => _gapsBeforeSending = WasSent ? _gapsBeforeSending : deduplicated.Gaps;
+        public override void OnSubmitting() => _evictionsBeforeSending = WasSent ? _evictionsBeforeSending : deduplicated.PossibleEvictions;
     }
 }
 

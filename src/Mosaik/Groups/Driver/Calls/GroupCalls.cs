@@ -17,7 +17,7 @@ internal sealed class GroupCalls
     private const int MaxCallsPerStep = 4096;
 
     private readonly GroupContext _context;
-    private readonly HashSet<GroupCall> _open = [];
+    private readonly HashSet<GroupCall> _pending = [];
     private readonly List<GroupCall> _taken = [];
     private readonly EarlyQueries _early;
     private RaftCore _core;
@@ -91,16 +91,16 @@ internal sealed class GroupCalls
     public void OnBatch(LogIndex end) => _pacer.OnBatch(end, _context.Now);
 
     /// <summary>Registers a call that is passed to the Raft core. The core reports its completion.</summary>
-    public void Open(GroupCall call)
+    public void AddPending(GroupCall call)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
-        _open.Add(call);
+        _pending.Add(call);
     }
 
     /// <summary>Passes commands to the Raft core, through the retrier if the call has retries.</summary>
     public void Submit(CommandCall call, RaftEffects effects)
     {
-        Open(call);
+        AddPending(call);
         if (call.Mode == SubmitMode.Execute)
             _context.Statistics.OnWriteStarted(call);
         if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1 } && _context.RequiresQuorum)
@@ -112,7 +112,7 @@ internal sealed class GroupCalls
     }
 
     /// <summary>Defers a weak query until the node first comes online.</summary>
-    public void AddEarly(GroupCall query)
+    public void DeferQuery(GroupCall query)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
         _early.Add(query, _context.Now);
@@ -145,7 +145,7 @@ internal sealed class GroupCalls
             Queue.ReleaseCapacity(commands, bytes);
         foreach (var completion in batch.Queries)
             Complete(completion, batch.Status);
-        if (_drained is not null && ((_open.Count == 0 && Queue.IsEmpty) || !(_core.Online || _core.HoldsCalls) || batch.Status.QuorumStatus.LacksQuorum))
+        if (_drained is not null && ((_pending.Count == 0 && Queue.IsEmpty) || !(_core.Online || _core.HoldsCalls) || batch.Status.QuorumStatus.LacksQuorum))
             _drained.TrySetResult();
     }
 
@@ -159,9 +159,9 @@ internal sealed class GroupCalls
         _redirected.Clear();
         foreach (var call in _taken)
             call.Fail(error(OutcomeOf(call))); // started calls are failed again below, which has no effect
-        foreach (var call in _open)
+        foreach (var call in _pending)
             call.Fail(error(OutcomeOf(call)));
-        _open.Clear();
+        _pending.Clear();
         _early.Fail(error(null));
     }
 
@@ -205,7 +205,7 @@ internal sealed class GroupCalls
             return null;
         }
 
-        if (!_open.Remove(call))
+        if (!_pending.Remove(call))
             return null;
         call.ReleaseCommands();
         if (call is ReplyCall<bool> { Retry: not null, CommandCount: 1, Replies: null } unanswered && completion is { IsDone: true, Assigned: { } found }
@@ -235,7 +235,7 @@ internal sealed class GroupCalls
 
         if (completion.Outcome == QueryOutcome.Offline && call.Retry is { } retry && _retrier.TryRetry(retry, _context.Now))
             return;
-        if (!_open.Remove(call))
+        if (!_pending.Remove(call))
             return;
         if (completion.Outcome == QueryOutcome.Diverged)
             call.Fail(new GroupDivergedException(_context.GroupId, status.DivergedAt ?? status.Committed));

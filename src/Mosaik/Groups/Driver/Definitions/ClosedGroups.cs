@@ -17,17 +17,17 @@ internal sealed class ClosedGroups(GroupsContext context, DataFolder data)
     /// How long after startup the application is expected to open its groups. A stored group that is still not open then is considered
     /// closed.
     /// </summary>
-    private static readonly TimeSpan OpeningTime = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan OpenGracePeriod = TimeSpan.FromSeconds(3);
 
     /// <summary>Announces the stored groups before the node contacts any peer. Returns false if there are none. The call blocks.</summary>
     public bool AnnounceAtStart() => Announce(SightingFacts.None);
 
-    /// <summary>Waits for <see cref="OpeningTime"/>, and then announces the groups that are still not open as closed.</summary>
+    /// <summary>Waits for <see cref="OpenGracePeriod"/>, and then announces the groups that are still not open as closed.</summary>
     public async Task ConfirmAsync(CancellationToken cancellationToken)
     {
         try
         {
-            await new Signal(context.Scheduler, context.TimeProvider).WaitAsync(OpeningTime, cancellationToken).ConfigureAwait(false);
+            await new Signal(context.Scheduler, context.TimeProvider).WaitAsync(OpenGracePeriod, cancellationToken).ConfigureAwait(false);
             await data.Workers.RunAsync(() => Announce(SightingFacts.Closed)).AsTask().WaitAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)

@@ -144,7 +144,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
         File?.Store(_announced);
     }
 
-    private GroupSuspension? DescribeMismatch() => _core.Other is not { } other ? null : new(
+    private GroupSuspension? DescribeMismatch() => _core.MismatchedId is not { } other ? null : new(
         SuspensionKind.DefinitionConflict,
         $"Mosaik:ClusterId is {context.ClusterId}, but {(_core.Ids.Count > 0 ? "the data directory belongs" : "the peers belong")} to cluster {other}",
         $"correct that setting or {(_core.Ids.Count > 0 ? "mount the right volume" : "Mosaik:Peers")}");

@@ -13,9 +13,9 @@ namespace Mosaik.Groups.Driver.Definitions;
 internal sealed class DefinitionDriver(GroupContext context, GroupListing listing)
 {
     private readonly DefinitionResolver _resolver = new(listing.Definition, listing);
-    private readonly StoredGroupTracker _holders = new(listing.Definition);
+    private readonly StoredGroupTracker _storedGroups = new(listing.Definition);
     private List<GroupSighting> _peers = [];
-    private (long Peers, int Siblings, LocalProgress Progress)? _seen;
+    private (long Peers, int Siblings, LocalProgress Progress)? _lastInputs;
     private (bool IsListed, SightingFacts Facts, Resolution Group)? _announced;
     private GroupSuspension? _mismatch;
     private BootstrapGuard? _bootstrap;
@@ -49,7 +49,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     /// <summary>Resolves the group to join and updates the context's group id. It is called before the Raft core starts.</summary>
     public void Prepare()
     {
-        (_bootstrap, Bootstrap, _seen) = (null, null, null);
+        (_bootstrap, Bootstrap, _lastInputs) = (null, null, null);
         Resolve(LocalProgress.None);
         if (Resolution.Id == context.GroupId || !listing.TryMove(Resolution.Id))
             return;
@@ -126,13 +126,13 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
         if (progress == LocalProgress.None)
             context.Node.Cluster.Refresh(); // refresh now, because catalog notifications reach the groups with a delay
         _mismatch = context.Node.Cluster.Mismatch;
-        var seen = (peers.Version, listing.SiblingsOpened, progress);
-        if (seen == _seen || context.Options.IsPlain)
+        var inputs = (peers.Version, listing.SiblingsOpened, progress);
+        if (inputs == _lastInputs || context.Options.IsPlain)
             return;
-        _seen = seen;
+        _lastInputs = inputs;
         _peers = peers.Find(listing.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
         if (progress == LocalProgress.None && context.Options.Safety is Safety.MajorityProfile)
-            _peers = _holders.AddRemembered(_peers);
+            _peers = _storedGroups.AddRemembered(_peers);
         var before = Resolution;
         if (_resolver.Resolve(Scan?.Groups ?? [], _peers, progress) is var after && after.Conflict != before.Conflict)
             Conflict = after.Conflict is { } other ? ConflictText.Of(listing.Definition, other, context.Options.ConflictFix) : null;

@@ -218,11 +218,11 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
             _announced[key] = (listing.Definition.Family, group);
         try
         {
-            if (!_isStopped && id is not null && id == listing.Listed && _announced.Count > MaxUnbatchedGroups)
+            if (!_isStopped && id is not null && id == listing.PublishedId && _announced.Count > MaxUnbatchedGroups)
                 _batchTimer ??= time.CreateTimer(_ => PublishBatch(), null, BatchDelayPerGroup * _announced.Count, Timeout.InfiniteTimeSpan);
             else if (!_isStopped)
-                Publish(listing.Listed, id);
-            listing.Listed = id;
+                Publish(listing.PublishedId, id);
+            listing.PublishedId = id;
         }
         catch (EntryLimitException)
         {

@@ -19,7 +19,7 @@ internal sealed class GroupListing(DefinitionRegistry registry, GroupDefinition 
     /// <summary>
     /// The group id that is published in the local peer entry, or null if the group is not published. Guarded by the registry's lock.
     /// </summary>
-    public GroupId? Listed { get; set; }
+    public GroupId? PublishedId { get; set; }
 
     /// <summary>
     /// A counter that is incremented whenever the node opens a sibling: a group with the same name but a different configuration.

@@ -33,7 +33,7 @@ internal sealed class GroupMetrics
         _meter = meter;
         _ids.Network = network.ToString("S", null);
         _network = new TagList { { "network", _ids.Network } };
-        Label(group);
+        SetLabels(group);
         _active = meter.CreateUpDownCounter<long>(
             "mosaik.groups.active", null, "Number of groups that this node has joined.");
         _elections = meter.CreateCounter<long>("mosaik.groups.raft.elections", null, "Elections started by this node.");
@@ -65,9 +65,9 @@ internal sealed class GroupMetrics
 
     public BondMetrics Bonds { get; private set; }
 
-    public void State(long bytes) => _quota.Bytes.Record(bytes, _labels);
+    public void RecordStateSize(long bytes) => _quota.Bytes.Record(bytes, _labels);
 
-    public void Refused() => _quota.Refusals.Add(1, _labels);
+    public void QuotaExceeded() => _quota.Refusals.Add(1, _labels);
 
     public void Joined()
     {
@@ -88,7 +88,7 @@ internal sealed class GroupMetrics
     public void MoveTo(GroupId group)
     {
         Left();
-        Label(group);
+        SetLabels(group);
         Joined();
     }
 
@@ -109,13 +109,13 @@ internal sealed class GroupMetrics
 
     public void Committed(LogIndex index) => _committed.Record((long)index.Value, _labels);
 
-    public void Log(long bytes, ulong entries)
+    public void RecordLogSize(long bytes, ulong entries)
     {
         _logBytes.Record(bytes, _labels);
         _logEntries.Record((long)entries, _labels);
     }
 
-    public void Committee(int voters, int nonVoters)
+    public void RecordMemberCounts(int voters, int nonVoters)
     {
         _voters.Record(voters, _labels);
         _nonVoters.Record(nonVoters, _labels);
@@ -123,7 +123,7 @@ internal sealed class GroupMetrics
     }
 
     [MemberNotNull(nameof(Bonds))]
-    private void Label(GroupId group)
+    private void SetLabels(GroupId group)
     {
         _ids.Group = group.ToString("S", null);
         _labels = new TagList { { "network", _ids.Network }, { "group", _ids.Group }, { "name", group.Name ?? "" } };

@@ -79,7 +79,7 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
         switch (item)
         {
             case RaftEvent.LeaderElected e when e.Leader != _lastLeader:
-                RecordEvent(new NodeEvent(NodeEventKind.NewLeader, e.Leader) { Other = _lastLeader });
+                RecordEvent(new NodeEvent(NodeEventKind.NewLeader, e.Leader) { OtherPeer = _lastLeader });
                 _lastLeader = e.Leader;
                 break;
             case RaftEvent.NoQuorum e when _lastLeader is not null: // a missing quorum is normal while bootstrapping

@@ -14,7 +14,7 @@ internal sealed class LogGauge(InMemoryLogStore log, bool isCompacted, GroupMetr
     public void OnLogChanged()
     {
         var entries = log.Available.End.Value - log.Available.Start.Value;
-        metrics.Log(log.Size, entries);
+        metrics.RecordLogSize(log.Size, entries);
         if (isCompacted || log.Size < _nextWarning)
             return;
         _nextWarning = 2 * log.Size;

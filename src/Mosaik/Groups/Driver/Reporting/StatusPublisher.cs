@@ -11,7 +11,7 @@ internal sealed class StatusPublisher
     private readonly LogGauge? _logGauge;
     private readonly LeadershipSource _leadership = new();
     private readonly TaskSet _tasks;
-    private (int Voters, int Others) _committee;
+    private (int Voters, int Others) _memberCounts;
     private bool _hasQuorumWithoutDisks;
 
     /// <param name="context">The group's context.</param>
@@ -71,7 +71,7 @@ internal sealed class StatusPublisher
     public void Publish(in RaftStatus current, int bonds)
     {
         Invariant.Holds(_context.Loop.IsCurrent);
-        RecordCommitteeSize(current.CommitteeSize, bonds);
+        RecordMemberCounts(current.CommitteeSize, bonds);
         var before = Status.Current;
         var after = before.Next(current);
         if (ReferenceEquals(after, before))
@@ -112,13 +112,13 @@ internal sealed class StatusPublisher
     /// <summary>Waits for the application's cancellation callbacks.</summary>
     public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
 
-    private void RecordCommitteeSize(int voters, int bonds)
+    private void RecordMemberCounts(int voters, int bonds)
     {
         var others = voters == 0 ? 0 : Math.Max(0, bonds + 1 - voters);
-        if ((voters, others) == _committee)
+        if ((voters, others) == _memberCounts)
             return;
-        _committee = (voters, others);
-        _context.Metrics.Committee(voters, others);
+        _memberCounts = (voters, others);
+        _context.Metrics.RecordMemberCounts(voters, others);
     }
 
     // Warns if a majority of the voters has no data directory. Only nodes that have a data directory warn, because their configuration

@@ -30,10 +30,10 @@ internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadO
             file.Family == metadata.Family || file.Definition == metadata.Definition || (metadata.Identity is not null && file.Identity == metadata.Identity));
         related.RemoveAll(r => local.IsOpen(r.Id));
         var others = related.Where(r => r.Id != own.Id).Select(static r => r.Id).ToList();
-        var competitors = related.FindAll(r => Competes(context, r.Id, r.File));
-        if (competitors.TrueForAll(r => r.Id == own.Id))
+        var conflicting = related.FindAll(r => Conflicts(context, r.Id, r.File));
+        if (conflicting.TrueForAll(r => r.Id == own.Id))
             return new DirectoryScan([], [], others);
-        var groups = competitors.ConvertAll(r => Inspect(data, r.Id, r.File));
+        var groups = conflicting.ConvertAll(r => Inspect(data, r.Id, r.File));
         var seed = groups.FindIndex(g => g.Id == own.BaseId && g.Has(SightingFacts.Stored));
         if (own.Safety is not Safety.MajorityProfile || seed < 0 || groups.Exists(g => g.Id != own.BaseId && g.Has(SightingFacts.Stored) && own.IsVariant(g)))
             return new DirectoryScan(groups, [], others);
@@ -42,7 +42,7 @@ internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadO
         return new DirectoryScan(groups, restored.HardState.KnownPeers, others);
     }
 
-    private static bool Competes(GroupContext context, GroupId id, GroupFile file)
+    private static bool Conflicts(GroupContext context, GroupId id, GroupFile file)
     {
         var metadata = context.Metadata;
         if (Safety.TryParse(file.Safety) is { } safety && GroupIdentity.WithSafety(context.Definition.BaseId, safety) == id)

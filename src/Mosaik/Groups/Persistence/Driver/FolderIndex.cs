@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Persistence.Driver;
 internal sealed class FolderIndex(IDisk groups)
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, GroupFile> _known = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, GroupFile> _cache = new(StringComparer.Ordinal);
 
     /// <summary>Returns the groups whose metadata matches a filter, ordered by id.</summary>
     /// <param name="isMatch">The filter. It may see outdated cached metadata, so it must test only properties that never change.</param>
@@ -22,9 +22,9 @@ internal sealed class FolderIndex(IDisk groups)
         {
             foreach (var name in groups.ListFolders())
             {
-                if (name.Length != 2 * UniqueId.Length || !name.All(char.IsAsciiHexDigitLower) || (_known.TryGetValue(name, out var file) && !isMatch(file)))
+                if (name.Length != 2 * UniqueId.Length || !name.All(char.IsAsciiHexDigitLower) || (_cache.TryGetValue(name, out var file) && !isMatch(file)))
                     continue;
-                if (Read(name) is { } current && isMatch(_known[name] = current))
+                if (Read(name) is { } current && isMatch(_cache[name] = current))
                     found.Add((GroupId.From(name), current));
             }
         }

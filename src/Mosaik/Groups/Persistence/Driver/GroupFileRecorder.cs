@@ -41,7 +41,7 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
     /// Whether a recovery has assigned a new history id that is not in the file yet. Journal writes then stay delayed even if writing the
     /// file fails. Otherwise the member could restart with the previous id and discard writes that it has acknowledged.
     /// </summary>
-    public bool LacksRecovery { get; private set; }
+    public bool HasUnsavedRecoveryId { get; private set; }
 
     /// <summary>
     /// Records the log position and history found when the directory was opened. A new layout is written only after the log changes,
@@ -54,7 +54,7 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
     /// <param name="layout">The member's layout record.</param>
     /// <param name="history">The member's history.</param>
     /// <param name="last">The position of the member's last log entry.</param>
-    public void Plan(LayoutRecord? layout, GroupHistory? history, LogCursor last)
+    public void WriteIfChanged(LayoutRecord? layout, GroupHistory? history, LogCursor last)
     {
         if (last == _openedAt)
             layout = _stored.Layout;
@@ -62,7 +62,7 @@ internal sealed class GroupFileRecorder(GroupContext context, DiskJobs jobs, Gro
             _openedAt = null;
         if (_writing is ({ IsDone: true } job, var written))
             Complete(job.Error, written);
-        LacksRecovery = history is { RecoveryTerm.IsZero: false } && history.Id != _stored.History?.Id;
+        HasUnsavedRecoveryId = history is { RecoveryTerm.IsZero: false } && history.Id != _stored.History?.Id;
         if (_writing is not null)
             return;
         if (ReferenceEquals(layout, _stored.Layout) && ReferenceEquals(history, _stored.History))

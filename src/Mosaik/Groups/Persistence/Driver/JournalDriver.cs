@@ -30,7 +30,7 @@ internal sealed class JournalDriver
     private const int MaxPolls = 12;
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
-    private static readonly GroupSuspension Hanging = new(
+    private static readonly GroupSuspension HungDisk = new(
         SuspensionKind.Rejoining, "a flush to its disk has been pending for a minute, and it rejoins when the flush completes");
 
     private readonly GroupContext _context;
@@ -45,7 +45,7 @@ internal sealed class JournalDriver
     private GroupFolder? _folder;
     private VoterRecorder? _voters;
     private (JournalCore Core, JournalWriter Writer)? _journal;
-    private (DiskJob? Job, TimeSpan Since, TimeSpan PollAt, int Polls) _watched;
+    private (DiskJob? Job, TimeSpan Since, TimeSpan PollAt, int Polls) _pendingFlush;
     private DiskJob? _reopening;
     private OpenedJournal? _reopened;
     private GroupFileRecorder? _recorder;
@@ -71,7 +71,7 @@ internal sealed class JournalDriver
     /// <summary>
     /// Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened instead.
     /// </summary>
-    public HistoryYield? Replaces { get; init; }
+    public HistoryYield? DiscardedHistory { get; init; }
 
     /// <summary>The history that new entries belong to. Each bootstrap, restore or recovery of a group starts a new history.</summary>
     public GroupHistory? History { get; set; }
@@ -93,7 +93,7 @@ internal sealed class JournalDriver
         {
             if (IsFull)
                 return _jobs.IsIdle ? _retry.Deadline : TimeSpan.MaxValue;
-            var next = Journal.IsWriting ? _watched.PollAt : Journal.NextDeadline;
+            var next = Journal.IsWriting ? _pendingFlush.PollAt : Journal.NextDeadline;
             return _recorder?.NextDeadline is { } retry && retry < next ? retry : next;
         }
     }
@@ -186,7 +186,7 @@ internal sealed class JournalDriver
             var wasWriting = Journal.IsWriting;
             Journal.Plan(_context.Now);
             if (Journal.IsWriting && !wasWriting)
-                _watched = (null, _context.Now, _context.Now + PollInterval, 0);
+                _pendingFlush = (null, _context.Now, _context.Now + PollInterval, 0);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -194,18 +194,18 @@ internal sealed class JournalDriver
             return;
         }
 
-        _recorder?.Plan(_context.Layouts?.Record, History, _log.Last);
+        _recorder?.WriteIfChanged(_context.Layouts?.Record, History, _log.Last);
         if (Journal.TakeSnapshotError() is { } failure)
             StorageLog.SnapshotNotSaved(_context.Logger, failure, _id, Path);
-        while (_recorder is not ({ IsWriting: true } or { LacksRecovery: true }) && Journal.Jobs.TryDequeue(out var job))
+        while (_recorder is not ({ IsWriting: true } or { HasUnsavedRecoveryId: true }) && Journal.Jobs.TryDequeue(out var job))
             Start(job);
     }
 
-    /// <inheritdoc cref="VoterRecorder.Plan"/>
+    /// <inheritdoc cref="VoterRecorder.WriteIfChanged"/>
     public void Record(IReadOnlyList<VoterRecord> voters)
     {
         if (Outage is null)
-            _voters?.Plan(voters);
+            _voters?.WriteIfChanged(voters);
     }
 
     /// <summary>Writes pending changes during shutdown. Returns true once there is nothing more to wait for.</summary>
@@ -216,7 +216,7 @@ internal sealed class JournalDriver
         Journal.Close();
         Advance();
         Persist(null);
-        return IsFull || ((Journal.IsIdle || _recorder is { LacksRecovery: true }) && _recorder is not { IsWriting: true });
+        return IsFull || ((Journal.IsIdle || _recorder is { HasUnsavedRecoveryId: true }) && _recorder is not { IsWriting: true });
     }
 
     /// <inheritdoc cref="JournalCore.Reclaim"/>
@@ -296,7 +296,7 @@ internal sealed class JournalDriver
         var folder = new GroupFolder(disk, _id, metadata, settings.Voters) { MaxLevel = settings.MaxLevel };
         _folder = folder;
         _recorder = new GroupFileRecorder(_context, _jobs, folder, record);
-        if (Replaces is { } yield)
+        if (DiscardedHistory is { } yield)
         {
             var empty = folder.Replace(yield, new StoredLog(disk), _context.Random, _data.Limits.Segments, out var suffix);
             HistoriesLog.SetAside(_context.Logger, _id, Path, suffix);
@@ -320,7 +320,7 @@ internal sealed class JournalDriver
         var writer = Opened.Writer;
         var work = new DiskJob(() => writer.Execute(job));
         if (job is JournalJob.Batch)
-            _watched.Job = work;
+            _pendingFlush.Job = work;
         _running.Add((job, work));
         _jobs.Start(work);
     }
@@ -387,20 +387,20 @@ internal sealed class JournalDriver
 
     private void OnCompleted(DiskJob job)
     {
-        if (job == _watched.Job && job.Error is null && _journal is not null)
-            _metrics.Flushed(_context.Now - _watched.Since, Bytes);
+        if (job == _pendingFlush.Job && job.Error is null && _journal is not null)
+            _metrics.Flushed(_context.Now - _pendingFlush.Since, Bytes);
     }
 
     private void CheckForHungFlush()
     {
         if (!Journal.IsWriting)
             Outage = null;
-        if (!Journal.IsWriting || _context.Now < _watched.PollAt)
+        if (!Journal.IsWriting || _context.Now < _pendingFlush.PollAt)
             return;
-        _watched = _watched with { PollAt = _context.Now + PollInterval, Polls = _watched.Polls + 1 };
-        if (_watched.Polls == 1)
+        _pendingFlush = _pendingFlush with { PollAt = _context.Now + PollInterval, Polls = _pendingFlush.Polls + 1 };
+        if (_pendingFlush.Polls == 1)
             StorageLog.Slow(_context.Logger, _id, Path, PollInterval);
-        if (_watched.Polls == MaxPolls)
-            Outage = Hanging;
+        if (_pendingFlush.Polls == MaxPolls)
+            Outage = HungDisk;
     }
 }

@@ -12,12 +12,12 @@ namespace Mosaik.Groups.Persistence.Driver;
 /// </remarks>
 internal sealed class VoterRecorder(GroupContext context, DiskJobs jobs, IDisk disk, IReadOnlyList<VoterRecord> stored)
 {
-    private IReadOnlyList<VoterRecord> _seen = stored;
+    private IReadOnlyList<VoterRecord> _lastVoters = stored;
     private string? _text = VotersFile.Format(stored);
     private DiskJob? _writing;
 
     /// <summary>Starts a write if the file is outdated. Called after each iteration of the event loop.</summary>
-    public void Plan(IReadOnlyList<VoterRecord> voters)
+    public void WriteIfChanged(IReadOnlyList<VoterRecord> voters)
     {
         if (_writing is { IsDone: false })
             return;
@@ -28,9 +28,9 @@ internal sealed class VoterRecorder(GroupContext context, DiskJobs jobs, IDisk d
         }
 
         _writing = null;
-        if (voters.Count == 0 || ReferenceEquals(voters, _seen))
+        if (voters.Count == 0 || ReferenceEquals(voters, _lastVoters))
             return;
-        _seen = voters;
+        _lastVoters = voters;
         Write(VotersFile.Format(voters));
     }
 

@@ -13,21 +13,21 @@ namespace Mosaik.Groups.Persistence.Protocol;
 /// </remarks>
 /// <param name="Salt">The random value from the segment's header. It prevents payload bytes from being mistaken for a batch header.</param>
 /// <param name="Number">The batch number. The numbering continues across segments.</param>
-/// <param name="Covers">How many consecutive batch numbers this batch uses. It is greater than 1 only if several batches were merged.</param>
+/// <param name="BatchCount">How many consecutive batch numbers this batch uses. It is greater than 1 only if several batches were merged.</param>
 /// <param name="BodyLength">The length of the body, which follows the header.</param>
 /// <param name="Term">The current term.</param>
 /// <param name="Vote">The candidate that the member voted for in that term.</param>
 /// <param name="Committed">An index that was known to be committed. After a restart, entries up to this index are applied immediately.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct BatchHeader(
-    ulong Salt, ulong Number, uint Covers, int BodyLength, Term Term, GroupMember? Vote, LogIndex Committed)
+    ulong Salt, ulong Number, uint BatchCount, int BodyLength, Term Term, GroupMember? Vote, LogIndex Committed)
 {
     public const int Length = 104;
 
     private const int ChecksumOffset = Length - sizeof(ulong);
 
     /// <summary>The number of the next batch.</summary>
-    public ulong Next => Number + Covers;
+    public ulong Next => Number + BatchCount;
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAT1"u8;
 
@@ -56,7 +56,7 @@ internal readonly record struct BatchHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(head[8..], Salt);
         BinaryPrimitives.WriteUInt64LittleEndian(head[16..], Number);
         BinaryPrimitives.WriteInt32LittleEndian(head[24..], BodyLength);
-        BinaryPrimitives.WriteUInt32LittleEndian(head[28..], Covers);
+        BinaryPrimitives.WriteUInt32LittleEndian(head[28..], BatchCount);
         BinaryPrimitives.WriteUInt64LittleEndian(head[32..], Term.Value);
         if (Vote is { } vote)
         {
@@ -86,14 +86,14 @@ internal readonly record struct BatchHeader(
             new Term(BinaryPrimitives.ReadUInt64LittleEndian(bytes[32..])),
             ReadVote(bytes.Slice(40, GroupMember.Length)),
             new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(bytes[88..])));
-        return header.Covers > 0;
+        return header.BatchCount > 0;
     }
 
     /// <summary>
     /// Whether <paramref name="bytes"/> starts with a batch header that has this salt and number, but is too short to contain the batch's
     /// body.
     /// </summary>
-    public static bool Overruns(ReadOnlySpan<byte> bytes, ulong salt, ulong number) =>
+    public static bool IsTruncated(ReadOnlySpan<byte> bytes, ulong salt, ulong number) =>
         bytes.Length >= Length && bytes.StartsWith(Magic) && BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]) == salt
         && BinaryPrimitives.ReadUInt64LittleEndian(bytes[16..]) == number
         && BinaryPrimitives.ReadInt32LittleEndian(bytes[24..]) > bytes.Length - Length;

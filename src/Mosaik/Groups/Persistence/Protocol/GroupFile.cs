@@ -67,7 +67,7 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
                 Layout = values.GetValueOrDefault("layout"),
                 History = values.TryGetValue("history", out var history) ? ParseHistory(history) : null,
             }
-            : throw TextFile.Broken(FileName, "condition");
+            : throw TextFile.InvalidLineError(FileName, "condition");
     }
 
     public void Write(IDisk disk)
@@ -82,7 +82,7 @@ internal sealed record GroupFile(string Label, string Safety, string Family, Fol
     }
 
     private static GroupHistory ParseHistory(string text) =>
-        (Base64.IsValid(text) ? GroupHistory.Decode(Convert.FromBase64String(text)) : null) ?? throw TextFile.Broken(FileName, "history");
+        (Base64.IsValid(text) ? GroupHistory.Decode(Convert.FromBase64String(text)) : null) ?? throw TextFile.InvalidLineError(FileName, "history");
 }
 
 /// <summary>The condition of the journal in a group's directory.</summary>

@@ -67,7 +67,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     /// <param name="journal">The journal of a stopped member. It must contain entries.</param>
     /// <param name="self">The member's peer id.</param>
     public static void Recover(OpenedJournal journal, PeerId self) =>
-        Recover(journal.Files, journal.Log.Last.Index, journal.HardState.Term, self, LastSizedEntryOf(journal));
+        Recover(journal.Files, journal.Log.Last.Index, journal.HardState.Term, self, LastConfigEntryOf(journal));
 
     /// <summary>Appends and commits the recovery configuration entry, given the journal's last index and current term.</summary>
     public static void Recover(JournalFiles files, LogIndex last, Term current, PeerId self, ConfigEntry? previous = null)
@@ -87,7 +87,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     /// </summary>
     public void StartHistory(OpenedJournal journal, bool isRestore, RandomSource random, DateTimeOffset time)
     {
-        var history = GroupHistory.Succeeding(journal.History, UniqueId.Random(random), RaftCore.RecoveryTermAfter(journal.HardState.Term), time);
+        var history = GroupHistory.SuccessorOf(journal.History, UniqueId.Random(random), RaftCore.RecoveryTermAfter(journal.HardState.Term), time);
         Record(layout: null, history with { IsUnconfirmedRestore = isRestore });
     }
 
@@ -128,7 +128,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
     /// <summary>
     /// Returns the last configuration entry. May return null if that entry specifies neither a target voter count nor a feature level.
     /// </summary>
-    private static ConfigEntry? LastSizedEntryOf(OpenedJournal journal)
+    private static ConfigEntry? LastConfigEntryOf(OpenedJournal journal)
     {
         var bound = new LogIndex(Math.Min(journal.Log.Last.Index.Value, journal.Restored.LastConfigBound.Value));
         for (var index = bound; journal.Log.TryGet(index, out var entry); index = index.Previous)
@@ -165,7 +165,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
                 IsNew = isNew,
                 History = _metadata.History,
             };
-            if (voters > 0 && LastSizedEntryOf(journal) is { } last && last.Level > MaxLevel)
+            if (voters > 0 && LastConfigEntryOf(journal) is { } last && last.Level > MaxLevel)
                 throw new JournalFormatException(last.Level, MaxLevel);
             if (_metadata with { Condition = condition } is var wanted && wanted != found)
                 wanted.Write(disk);
@@ -180,7 +180,7 @@ internal sealed class GroupFolder(IDisk disk, GroupId group, GroupFile metadata,
 
     private (LogIndex, ConfigEntry)? VoterSetOf(RestoredLog restored)
     {
-        if (restored.State is not { Header.ConfigIndex.IsZero: false } state)
+        if (restored.Snapshot is not { Header.ConfigIndex.IsZero: false } state)
             return null;
         return state.Ranges.Count > 0 && ConfigEntry.TryRead(state.Pieces.First().Span, voters, out var entry) && entry is not null
             ? (state.Header.ConfigIndex, entry)

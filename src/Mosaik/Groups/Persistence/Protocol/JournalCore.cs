@@ -177,7 +177,7 @@ internal sealed partial class JournalCore
         _started = _durable = journal.HardState;
         _usage = journal.Usage;
         _entryBytes = journal.Restored.EntryBytes;
-        _lastSnapshot = journal.Restored.State?.Header.Cursor ?? default;
+        _lastSnapshot = journal.Restored.Snapshot?.Header.Cursor ?? default;
     }
 
     private JournalJob.Append NextBatch()

@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Persistence.Protocol;
 internal sealed partial class JournalFiles
 {
     /// <summary>The name of the next segment while it is being preallocated.</summary>
-    public const string Prepared = "next" + TempExtension;
+    public const string PreallocatedName = "next" + TempExtension;
 
     private const int ZeroChunkBytes = 1 << 20;
     private const int BatchesInMean = 8;
@@ -30,14 +30,14 @@ internal sealed partial class JournalFiles
         }
         catch (IOException)
         {
-            disk.Delete(Prepared); // the partial file wastes disk space, and its content is unknown
+            disk.Delete(PreallocatedName); // the partial file wastes disk space, and its content is unknown
             throw;
         }
     }
 
     private static void FillWithZeros(IDisk disk, long length)
     {
-        using var file = disk.CreateFile(Prepared);
+        using var file = disk.CreateFile(PreallocatedName);
         var chunk = ArrayPool<byte>.Shared.Rent((int)Math.Min(length, ZeroChunkBytes));
         try
         {
@@ -62,30 +62,30 @@ internal sealed partial class JournalFiles
     private void BeginSegment(long batch)
     {
         var minimum = JournalBlock.Size + batch;
-        if (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOf(Prepared) < minimum)
-            PrepareNow(Math.Max(_sizes.Smallest, minimum));
+        if (!_disk.List().Contains(PreallocatedName, StringComparer.Ordinal) || LengthOf(PreallocatedName) < minimum)
+            PrepareOnDemand(Math.Max(_sizes.Smallest, minimum));
         _file?.Dispose();
         _file = null;
-        var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt(), checked((int)LengthOf(Prepared)));
+        var segment = new SegmentHeader(_group, Incarnation, _segment.Number + 1, _nextBatch, NewSalt(), checked((int)LengthOf(PreallocatedName)));
         var block = new byte[JournalBlock.Size];
         segment.Write(block);
-        using (var file = _disk.OpenFile(Prepared))
+        using (var file = _disk.OpenFile(PreallocatedName))
         {
             file.Write(0, block);
             file.Flush();
         }
 
         var name = NameOf(segment.Number, SegmentExtension);
-        _disk.Rename(Prepared, name);
+        _disk.Rename(PreallocatedName, name);
         _disk.FlushDirectory();
         _file = _disk.OpenFile(name);
         (_segment, _position, _length, NextSegmentBytes) = (segment, JournalBlock.Size, _file.Length, null);
     }
 
     /// <summary>Creates the next segment on demand, when no preallocated segment is large enough for the batch being written.</summary>
-    private void PrepareNow(long minimum)
+    private void PrepareOnDemand(long minimum)
     {
-        if (_sizes.ReservedLength(minimum, HasLargeBatches) is { } reserved && _disk.TryReserveFile(Prepared, reserved))
+        if (_sizes.ReservedLength(minimum, HasLargeBatches) is { } reserved && _disk.TryReserveFile(PreallocatedName, reserved))
             return;
         var wanted = Math.Max(NextSegmentBytes ?? 0, minimum);
         try

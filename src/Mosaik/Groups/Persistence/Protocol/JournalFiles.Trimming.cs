@@ -8,11 +8,11 @@ internal sealed partial class JournalFiles
 
     private IEnumerable<string> FindObsolete()
     {
-        var states = NamesOf(SnapshotExtension).ToList();
-        if (states.Count < RetainedSnapshots)
+        var snapshots = NamesOf(SnapshotExtension).ToList();
+        if (snapshots.Count < RetainedSnapshots)
             yield break;
-        var firstNeeded = states[RetainedSnapshots - 1].Number;
-        foreach (var (name, number) in states)
+        var firstNeeded = snapshots[RetainedSnapshots - 1].Number;
+        foreach (var (name, number) in snapshots)
         {
             if (number < firstNeeded)
                 yield return name;

@@ -30,7 +30,7 @@ internal sealed partial class JournalFiles
         var isFull = reader.Position == bytes.Count;
         var mayBeSizedForBatch = bytes.Count > _sizes.Smallest && bytes.Count <= MaxReservedPerByte * firstBatch;
         if (bytes.Count < _sizes.Smallest
-            || (isFull && !mayBeSizedForBatch && segments is [.., var previous, _] && !MayFollow(LengthOf(previous.Name), bytes.Count)))
+            || (isFull && !mayBeSizedForBatch && segments is [.., var previous, _] && !IsPlausibleLength(LengthOf(previous.Name), bytes.Count)))
             throw new JournalDamagedException($"{last.Name} is truncated to {bytes.Count} bytes");
     }
 
@@ -38,16 +38,16 @@ internal sealed partial class JournalFiles
     /// Whether <paramref name="length"/> is a plausible original length for a segment that follows a segment of <paramref name="previous"/>
     /// bytes.
     /// </summary>
-    private bool MayFollow(long previous, long length)
+    private bool IsPlausibleLength(long previous, long length)
     {
-        var usual = _sizes.After(previous);
+        var usual = _sizes.NextLength(previous);
         if (length == usual)
             return true;
 
         // When the disk is full, a segment is created with the minimum size instead. Accept that size, unless the length of the
         // preallocated next segment shows that this segment originally had the usual size.
         return length == _sizes.Smallest
-            && (!_disk.List().Contains(Prepared, StringComparer.Ordinal) || LengthOf(Prepared) != _sizes.After(usual)
-                || _sizes.After(usual) == _sizes.After(length));
+            && (!_disk.List().Contains(PreallocatedName, StringComparer.Ordinal) || LengthOf(PreallocatedName) != _sizes.NextLength(usual)
+                || _sizes.NextLength(usual) == _sizes.NextLength(length));
     }
 }

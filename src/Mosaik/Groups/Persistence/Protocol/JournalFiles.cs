@@ -99,21 +99,21 @@ internal sealed partial class JournalFiles : IDisposable
         if (maxSize > FreeBytes)
             BeginSegment(maxSize);
         var file = _file!; // BeginSegment has set it
-        var header = new BatchHeader(_segment.Salt, _nextBatch, Covers: 1, BodyLength: 0, term, vote, committed);
+        var header = new BatchHeader(_segment.Salt, _nextBatch, BatchCount: 1, BodyLength: 0, term, vote, committed);
         var size = maxSize <= _sizes.MaxSingleWrite
             ? BatchWriter.Write(file, _position, batch, header)
             : BatchWriter.WriteInChunks(file, _position, batch, header, _sizes.ChunkBytes);
         file.Flush();
         (_position, Size, _nextBatch) = (_position + size, Size + size, header.Next);
         if (_position > _length / 2 && !HasLargeBatches)
-            NextSegmentBytes ??= _sizes.After(_length);
+            NextSegmentBytes ??= _sizes.NextLength(_length);
     }
 
     /// <summary>Publishes a snapshot, and starts a new segment after it.</summary>
-    /// <param name="state">The snapshot, which is complete except for its header.</param>
+    /// <param name="snapshot">The snapshot, which is complete except for its header.</param>
     /// <param name="cursor">The last entry that the snapshot includes.</param>
     /// <param name="configIndex">In Majority mode, the log index of the configuration entry that is stored at the start of the snapshot.</param>
-    /// <param name="rest">
+    /// <param name="suffix">
     /// The first batch of the new segment. It contains a <see cref="JournalBatch.StartAfterSnapshot"/> record, the hard state fields that
     /// are not in the batch header, and the entries after the snapshot.
     /// </param>
@@ -126,21 +126,21 @@ internal sealed partial class JournalFiles : IDisposable
     /// writes.
     /// </returns>
     public List<string> Checkpoint(
-        SnapshotWriter state, LogCursor cursor, LogIndex configIndex, JournalBatch rest, Term term, GroupMember? vote, LogIndex committed,
+        SnapshotWriter snapshot, LogCursor cursor, LogIndex configIndex, JournalBatch suffix, Term term, GroupMember? vote, LogIndex committed,
         bool isEntries = false)
     {
         // Replay treats a directory with a snapshot but no segment as corrupted. Create a segment first, in case the process crashes after
         // the rename.
         if (_file is null)
             BeginSegment(0);
-        state.WriteHeader(new SnapshotHeader(_group, cursor, _nextBatch, configIndex, isEntries));
-        state.Dispose();
+        snapshot.WriteHeader(new SnapshotHeader(_group, cursor, _nextBatch, configIndex, isEntries));
+        snapshot.Dispose();
         _disk.Rename(SnapshotWriter.Name, NameOf(_nextBatch, SnapshotExtension));
         _disk.FlushDirectory();
         (_length, Size) = (0, 0);
         try
         {
-            Write(rest, term, vote, committed);
+            Write(suffix, term, vote, committed);
         }
         catch (IOException error) when (_length == 0 && _disk.IsFull(error))
         {

@@ -18,7 +18,7 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
     /// <inheritdoc cref="GroupFile.History"/>
     public GroupHistory? History { get; init; }
 
-    public JournalUsage Usage => Files.UsageWith(Restored.State?.Bytes ?? 0);
+    public JournalUsage Usage => Files.UsageWith(Restored.Snapshot?.Bytes ?? 0);
 
     /// <summary>
     /// Whether this journal was created to replace a corrupted journal. If so, the group already exists, and this member must not bootstrap
@@ -35,7 +35,7 @@ internal sealed record OpenedJournal(JournalFiles Files, ILogStore Log, Restored
     /// <summary>Restores the state machine from the snapshot, if there is one.</summary>
     public void Load(ISnapshotStore? machine)
     {
-        if (Restored.State is not { Header.IsEntries: false } state)
+        if (Restored.Snapshot is not { Header.IsEntries: false } state)
             return;
         if (machine is null)
             throw new InvalidDataException(

@@ -11,18 +11,18 @@ internal sealed class RestoredLog : IJournalReader
     private (string File, long Offset) _body;
 
     /// <param name="log">Receives the entries. A <see cref="StoredLog"/> receives only their file offsets.</param>
-    /// <param name="state">The snapshot that replay starts from, or null.</param>
-    public RestoredLog(ILogStore log, StoredSnapshot? state)
+    /// <param name="snapshot">The snapshot that replay starts from, or null.</param>
+    public RestoredLog(ILogStore log, StoredSnapshot? snapshot)
     {
         _log = log;
-        State = state;
-        log.ResetTo(state is { Header.IsEntries: false } ? state.Header.Cursor : LogCursor.Zero);
-        if (state is { Header.IsEntries: true } && !state.Pieces.Zip(state.Ranges).All(piece => TryRead(piece.First.Span, piece.Second.Name, piece.Second.Offset)))
-            throw new JournalFormatException($"the snapshot at entry {state.Header.Cursor.Index}");
+        Snapshot = snapshot;
+        log.ResetTo(snapshot is { Header.IsEntries: false } ? snapshot.Header.Cursor : LogCursor.Zero);
+        if (snapshot is { Header.IsEntries: true } && !snapshot.Pieces.Zip(snapshot.Ranges).All(piece => TryRead(piece.First.Span, piece.Second.Name, piece.Second.Offset)))
+            throw new JournalFormatException($"the snapshot at entry {snapshot.Header.Cursor.Index}");
     }
 
     /// <summary>The snapshot that replay started from, or null if the journal was replayed from its first batch.</summary>
-    public StoredSnapshot? State { get; }
+    public StoredSnapshot? Snapshot { get; }
 
     /// <summary>The hard state after the last batch that was read.</summary>
     public HardState HardState { get; private set; } = HardState.Empty;
@@ -34,7 +34,7 @@ internal sealed class RestoredLog : IJournalReader
     public LogIndex LastConfigBound { get; private set; }
 
     /// <summary>Whether nothing was ever written.</summary>
-    public bool IsEmpty => State is null && HardState.Term.IsZero && _log.Last.IsZero;
+    public bool IsEmpty => Snapshot is null && HardState.Term.IsZero && _log.Last.IsZero;
 
     /// <summary>Applies the term, vote and commit index of a batch header. The last header wins.</summary>
     public void ApplyHeader(in BatchHeader batch) => HardState = HardState with { Term = batch.Term, Vote = batch.Vote, Committed = batch.Committed };

@@ -35,7 +35,7 @@ internal static class SeedConversion
         var (term, log) = (source.Restored.HardState.Term, new InMemoryLogStore());
         using var files = JournalFiles.Open(target, group, Incarnation.Random(random), random, log, out _, sizes);
         var batch = new JournalBatch();
-        if (source.Restored.State is { Header.IsEntries: false } state)
+        if (source.Restored.Snapshot is { Header.IsEntries: false } state)
         {
             using var writer = new SnapshotWriter(target);
             foreach (var piece in state.Pieces)

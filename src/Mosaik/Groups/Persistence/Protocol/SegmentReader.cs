@@ -35,7 +35,7 @@ internal ref struct SegmentReader(ReadOnlySpan<byte> bytes, SegmentHeader header
     /// </summary>
     public readonly bool IsTruncated() => header.Length > 0
         ? _bytes.Length < header.Length
-        : _bytes.Length % JournalBlock.Size != 0 || BatchHeader.Overruns(_bytes[(int)Position..], header.Salt, Expected);
+        : _bytes.Length % JournalBlock.Size != 0 || BatchHeader.IsTruncated(_bytes[(int)Position..], header.Salt, Expected);
 
     /// <summary>
     /// Whether a valid batch exists after the position where reading stopped. If so, the unreadable batch is corrupted and is not a torn

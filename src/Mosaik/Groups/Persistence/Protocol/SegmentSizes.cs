@@ -21,7 +21,7 @@ internal sealed record SegmentSizes(long Smallest = 1 << 20, long Largest = 16 <
     public int ChunkBytes => (int)(Smallest / 4);
 
     /// <summary>Returns the length of the next segment, given the length of the current segment.</summary>
-    public long After(long length) => Math.Min(length * 2, Largest);
+    public long NextLength(long length) => Math.Min(length * 2, Largest);
 
     /// <summary>Limits the length of a segment that starts <paramref name="distance"/> bytes before or after the compaction threshold.</summary>
     /// <remarks>

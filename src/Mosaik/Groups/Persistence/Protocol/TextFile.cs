@@ -48,13 +48,13 @@ internal static class TextFile
         }
 
         if (!uint.TryParse(values.GetValueOrDefault(Format), provider: null, out var format))
-            throw Broken(name, Format);
+            throw InvalidLineError(name, Format);
         if (format != JournalBlock.Format)
             throw new JournalFormatException(format);
         foreach (var key in required)
         {
             if (!values.ContainsKey(key))
-                throw Broken(name, key);
+                throw InvalidLineError(name, key);
         }
 
         return values;
@@ -64,6 +64,6 @@ internal static class TextFile
         disk, name, $"{Format}: {JournalBlock.Format}\n" + string.Concat(values.Select(static v => $"{v.Name}: {v.Value.ReplaceLineEndings(" ")}\n")));
 
     /// <summary>Creates the exception for a line that is missing or invalid.</summary>
-    public static IOException Broken(string name, string key) => new($"The file '{name}' is corrupted: the line "
+    public static IOException InvalidLineError(string name, string key) => new($"The file '{name}' is corrupted: the line "
         + $"'{key}' is missing or invalid.");
 }

@@ -61,41 +61,41 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     /// <summary>Whether any target peer rejected the last dial because of its connection limit.</summary>
     public bool IsRejectedForCapacity => _peers.Values.Any(static peer => peer is { IsTarget: true, IsAtCapacity: true });
 
-    public DialPhase PhaseOf(PeerId peer) => _peers.TryGetValue(peer, out var known) ? known.Phase : DialPhase.Idle;
+    public DialPhase PhaseOf(PeerId peer) => _peers.TryGetValue(peer, out var state) ? state.Phase : DialPhase.Idle;
 
     /// <summary>Whether a dial is in flight and has not been aborted or replaced.</summary>
     public bool IsCurrentDial(PeerId peer, long dial) =>
-        _peers.TryGetValue(peer, out var known) && known.Phase == DialPhase.Dialling && known.Dial == dial;
+        _peers.TryGetValue(peer, out var state) && state.Phase == DialPhase.Dialling && state.Dial == dial;
 
     /// <summary>Sets whether this node should connect to a peer.</summary>
     public void SetTarget(PeerId peer, bool isTarget, bool entryChanged, TimeSpan now)
     {
-        if (!_peers.TryGetValue(peer, out var known))
+        if (!_peers.TryGetValue(peer, out var state))
         {
             if (!isTarget || peer == self)
                 return;
-            _peers[peer] = known = new Peer();
+            _peers[peer] = state = new Peer();
         }
 
-        known.IsTarget = isTarget;
+        state.IsTarget = isTarget;
         if (entryChanged)
-            known.Backoff = TimeSpan.Zero;
-        switch (known.Phase)
+            state.Backoff = TimeSpan.Zero;
+        switch (state.Phase)
         {
             case DialPhase.Idle when isTarget:
             case DialPhase.Backoff when isTarget && entryChanged:
-                ScheduleDial(peer, known, now);
+                ScheduleDial(peer, state, now);
                 break;
             case DialPhase.Delayed or DialPhase.Backoff when !isTarget:
-                known.Phase = DialPhase.Idle;
+                state.Phase = DialPhase.Idle;
                 break;
             case DialPhase.Dialling when !isTarget:
-                Abort(peer, known, CloseCode.Cancelled);
-                known.Phase = DialPhase.Idle;
+                Abort(peer, state, CloseCode.Cancelled);
+                state.Phase = DialPhase.Idle;
                 break;
         }
 
-        if (!isTarget && known.Phase == DialPhase.Idle)
+        if (!isTarget && state.Phase == DialPhase.Idle)
             _peers.Remove(peer);
         CheckInvariants();
     }
@@ -103,10 +103,10 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     /// <summary>Starts the dials that are due.</summary>
     public void Advance(TimeSpan now)
     {
-        foreach (var (peer, known) in _peers)
+        foreach (var (peer, state) in _peers)
         {
-            if (known.Phase is DialPhase.Delayed or DialPhase.Backoff && known.Until <= now)
-                Dial(peer, known);
+            if (state.Phase is DialPhase.Delayed or DialPhase.Backoff && state.Until <= now)
+                Dial(peer, state);
         }
 
         CheckInvariants();
@@ -132,13 +132,13 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     /// <param name="hasMissedHeartbeat">Whether the existing bond, if any, has missed a heartbeat.</param>
     public InboundVerdict CheckInbound(PeerId peer, Incarnation? incarnation, bool hasMissedHeartbeat)
     {
-        if (!_peers.TryGetValue(peer, out var known))
+        if (!_peers.TryGetValue(peer, out var state))
             return InboundVerdict.Accept;
-        return known.Phase switch
+        return state.Phase switch
         {
-            DialPhase.Bonded when known.Incarnation != incarnation || hasMissedHeartbeat => InboundVerdict.Replace,
+            DialPhase.Bonded when state.Incarnation != incarnation || hasMissedHeartbeat => InboundVerdict.Replace,
             DialPhase.Bonded => InboundVerdict.AlreadyBonded,
-            DialPhase.Dialling when known.IsStartSent && self < peer => InboundVerdict.AlreadyBonded,
+            DialPhase.Dialling when state.IsStartSent && self < peer => InboundVerdict.AlreadyBonded,
             _ => InboundVerdict.Accept,
         };
     }
@@ -146,13 +146,13 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     /// <summary>Registers a validated incoming connection as the peer's bond, and closes any competing bond or dial.</summary>
     public void AcceptInbound(PeerId peer, long bond, Incarnation? incarnation, TimeSpan now)
     {
-        if (!_peers.TryGetValue(peer, out var known))
-            _peers[peer] = known = new Peer();
-        if (known.Phase == DialPhase.Bonded)
-            _effects.Add(new BondEffect.CloseBond(peer, known.Bond, CloseCode.Cancelled));
-        else if (known.Phase == DialPhase.Dialling)
-            Abort(peer, known, known.IsStartSent ? CloseCode.AlreadyBonded : CloseCode.Cancelled);
-        SetBonded(known, bond, incarnation, now);
+        if (!_peers.TryGetValue(peer, out var state))
+            _peers[peer] = state = new Peer();
+        if (state.Phase == DialPhase.Bonded)
+            _effects.Add(new BondEffect.CloseBond(peer, state.Bond, CloseCode.Cancelled));
+        else if (state.Phase == DialPhase.Dialling)
+            Abort(peer, state, state.IsStartSent ? CloseCode.AlreadyBonded : CloseCode.Cancelled);
+        SetBonded(state, bond, incarnation, now);
         CheckInvariants();
     }
 
@@ -171,9 +171,9 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     /// </summary>
     public bool RecordCapacity(PeerId peer, bool hasCapacity)
     {
-        if (!_peers.TryGetValue(peer, out var known) || known.IsAtCapacity != hasCapacity)
+        if (!_peers.TryGetValue(peer, out var state) || state.IsAtCapacity != hasCapacity)
             return false;
-        return known.IsAtCapacity = !hasCapacity;
+        return state.IsAtCapacity = !hasCapacity;
     }
 
     /// <summary>Records a failed dial, and schedules a retry.</summary>
@@ -185,32 +185,32 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     {
         if (!IsCurrentDial(peer, dial))
             return;
-        var known = _peers[peer];
+        var state = _peers[peer];
         if (isRefused)
-            known.Backoff = MaxBackoff;
-        BackOff(peer, known, now);
+            state.Backoff = MaxBackoff;
+        BackOff(peer, state, now);
         CheckInvariants();
     }
 
     /// <summary>Records a closed bond and schedules a reconnect, unless the bond was already replaced.</summary>
     public void OnBondLost(PeerId peer, long bond, TimeSpan now)
     {
-        if (!_peers.TryGetValue(peer, out var known) || known.Phase != DialPhase.Bonded || known.Bond != bond)
+        if (!_peers.TryGetValue(peer, out var state) || state.Phase != DialPhase.Bonded || state.Bond != bond)
             return;
-        if (now - known.BondedAt >= HealthyAfter)
-            known.Backoff = TimeSpan.Zero;
-        BackOff(peer, known, now);
+        if (now - state.BondedAt >= HealthyAfter)
+            state.Backoff = TimeSpan.Zero;
+        BackOff(peer, state, now);
         CheckInvariants();
     }
 
     /// <summary>Resets all backoffs after the local address has changed, because unreachable peers may be reachable now.</summary>
     public void OnAddressChanged(TimeSpan now)
     {
-        foreach (var (peer, known) in _peers)
+        foreach (var (peer, state) in _peers)
         {
-            known.Backoff = TimeSpan.Zero;
-            if (known.Phase == DialPhase.Backoff)
-                ScheduleDial(peer, known, now);
+            state.Backoff = TimeSpan.Zero;
+            if (state.Phase == DialPhase.Backoff)
+                ScheduleDial(peer, state, now);
         }
 
         CheckInvariants();
@@ -219,75 +219,75 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     /// <summary>Aborts all dials, because the node is leaving the group.</summary>
     public void Stop()
     {
-        foreach (var (peer, known) in _peers)
+        foreach (var (peer, state) in _peers)
         {
-            known.IsTarget = false;
-            if (known.Phase == DialPhase.Dialling)
-                Abort(peer, known, CloseCode.Cancelled);
-            if (known.Phase != DialPhase.Bonded)
-                known.Phase = DialPhase.Idle;
+            state.IsTarget = false;
+            if (state.Phase == DialPhase.Dialling)
+                Abort(peer, state, CloseCode.Cancelled);
+            if (state.Phase != DialPhase.Bonded)
+                state.Phase = DialPhase.Idle;
         }
 
         CheckInvariants();
     }
 
-    private static void SetBonded(Peer known, long bond, Incarnation? incarnation, TimeSpan now)
+    private static void SetBonded(Peer state, long bond, Incarnation? incarnation, TimeSpan now)
     {
-        known.Phase = DialPhase.Bonded;
-        known.Bond = bond;
-        known.Incarnation = incarnation;
-        known.BondedAt = now;
-        known.IsAtCapacity = false;
+        state.Phase = DialPhase.Bonded;
+        state.Bond = bond;
+        state.Incarnation = incarnation;
+        state.BondedAt = now;
+        state.IsAtCapacity = false;
     }
 
     [Conditional("CHECKED")]
     private void CheckInvariants()
     {
-        foreach (var (peer, known) in _peers)
+        foreach (var (peer, state) in _peers)
         {
-            Invariant.Holds(known.IsTarget || known.Phase is DialPhase.Bonded or DialPhase.Idle);
-            Invariant.Holds(!known.IsTarget || known.Phase != DialPhase.Idle);
-            Invariant.Holds(known.Phase != DialPhase.Delayed || peer < self);
-            Invariant.Holds(known.Phase != DialPhase.Dialling || (known.Dial > 0 && known.Dial <= _lastDial));
-            Invariant.Holds(known.Phase != DialPhase.Bonded || !known.IsAtCapacity);
-            Invariant.Holds(known.Backoff <= MaxBackoff);
+            Invariant.Holds(state.IsTarget || state.Phase is DialPhase.Bonded or DialPhase.Idle);
+            Invariant.Holds(!state.IsTarget || state.Phase != DialPhase.Idle);
+            Invariant.Holds(state.Phase != DialPhase.Delayed || peer < self);
+            Invariant.Holds(state.Phase != DialPhase.Dialling || (state.Dial > 0 && state.Dial <= _lastDial));
+            Invariant.Holds(state.Phase != DialPhase.Bonded || !state.IsAtCapacity);
+            Invariant.Holds(state.Backoff <= MaxBackoff);
         }
     }
 
-    private void ScheduleDial(PeerId peer, Peer known, TimeSpan now)
+    private void ScheduleDial(PeerId peer, Peer state, TimeSpan now)
     {
         if (self < peer)
         {
-            Dial(peer, known);
+            Dial(peer, state);
             return;
         }
 
-        known.Phase = DialPhase.Delayed;
-        known.Until = now + MinDelay + ((MaxDelay - MinDelay) * random.NextDouble());
+        state.Phase = DialPhase.Delayed;
+        state.Until = now + MinDelay + ((MaxDelay - MinDelay) * random.NextDouble());
     }
 
-    private void Dial(PeerId peer, Peer known)
+    private void Dial(PeerId peer, Peer state)
     {
-        known.Phase = DialPhase.Dialling;
-        known.Dial = ++_lastDial;
-        known.IsStartSent = false;
-        _effects.Add(new BondEffect.StartDial(peer, known.Dial));
+        state.Phase = DialPhase.Dialling;
+        state.Dial = ++_lastDial;
+        state.IsStartSent = false;
+        _effects.Add(new BondEffect.StartDial(peer, state.Dial));
     }
 
-    private void Abort(PeerId peer, Peer known, CloseCode code) => _effects.Add(new BondEffect.AbortDial(peer, known.Dial, code));
+    private void Abort(PeerId peer, Peer state, CloseCode code) => _effects.Add(new BondEffect.AbortDial(peer, state.Dial, code));
 
-    private void BackOff(PeerId peer, Peer known, TimeSpan now)
+    private void BackOff(PeerId peer, Peer state, TimeSpan now)
     {
-        if (!known.IsTarget)
+        if (!state.IsTarget)
         {
             _peers.Remove(peer);
             return;
         }
 
-        known.Phase = DialPhase.Backoff;
-        known.Backoff = known.Backoff == TimeSpan.Zero ? FirstBackoff
-            : known.Backoff >= MaxBackoff / 2 ? MaxBackoff : known.Backoff * 2;
-        known.Until = now + (known.Backoff * (0.8 + (0.4 * random.NextDouble())));
+        state.Phase = DialPhase.Backoff;
+        state.Backoff = state.Backoff == TimeSpan.Zero ? FirstBackoff
+            : state.Backoff >= MaxBackoff / 2 ? MaxBackoff : state.Backoff * 2;
+        state.Until = now + (state.Backoff * (0.8 + (0.4 * random.NextDouble())));
     }
 
     private sealed class Peer

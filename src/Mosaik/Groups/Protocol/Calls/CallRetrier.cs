@@ -73,7 +73,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         // Fail the in-doubt calls. The new core may have an unrelated log, so their outcome can no longer be determined.
         foreach (var call in _commands.Where(static call => call.Phase == RetryPhase.InDoubt))
             Complete(call, call.Failure, effects);
-        _commands.RemoveAll(static call => call.Phase == RetryPhase.Ended);
+        _commands.RemoveAll(static call => call.Phase == RetryPhase.Completed);
         (_core, _inDoubt) = (next, 0);
     }
 
@@ -95,12 +95,12 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     /// </summary>
     public bool TryComplete(RetriedCall call, in CommandCompletion completion, TimeSpan now)
     {
-        if (call.Phase == RetryPhase.Ended)
+        if (call.Phase == RetryPhase.Completed)
             return true;
         _submitted--;
         if (completion.Failure is not { } failure)
         {
-            (call.Phase, _lastExecuted, _stalledSince) = (RetryPhase.Ended, Math.Max(_lastExecuted, call.Number), null);
+            (call.Phase, _lastExecuted, _stalledSince) = (RetryPhase.Completed, Math.Max(_lastExecuted, call.Number), null);
             return true;
         }
 
@@ -111,7 +111,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         if (failure.Outcome == OfflineOutcome.Unknown && call.Policy == RetryPolicy.IfNotExecuted)
             (call.Phase, _inDoubt, _inDoubtSince) = (RetryPhase.InDoubt, _inDoubt + 1, now);
         Hold(_commands, call, _stalledSince ??= now, now);
-        if (IsFutile(call))
+        if (CannotRetry(call))
             NextDeadline = now;
         return false;
     }
@@ -149,7 +149,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
     // An in-doubt call is kept even if its caller has abandoned it. Completing it with an unknown outcome would prevent retries of earlier
     // calls.
-    private static bool IsFutile(RetriedCall call) =>
+    private static bool CannotRetry(RetriedCall call) =>
         (call.IsAbandoned && call.Phase != RetryPhase.InDoubt)
         || call.Failure.Reason is OfflineReason.Diverged or OfflineReason.TooLarge or OfflineReason.UpgradePending;
 
@@ -157,7 +157,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
     {
         // Use the local commit index as a lower bound for the call's position only if it is reliable. In Available mode, the log of an
         // offline member may have diverged from the leader's log.
-        call.After = Math.Min(call.After, isCommitFinal || _core.Online ? _core.Committed.Index.Value : 0);
+        call.IndexLowerBound = Math.Min(call.IndexLowerBound, isCommitFinal || _core.Online ? _core.Committed.Index.Value : 0);
         call.Term = _core.Term;
         call.OnSubmitting();
         OnSubmitted(call);
@@ -196,7 +196,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
                 break;
             if (call.Veto?.Invoke() is { } reason)
                 Complete(call, call.Failure with { Reason = reason }, effects);
-            else if ((call.Number < lastExecuted && call.Policy == RetryPolicy.IfNotExecuted) || IsFutile(call) || (call.WasSent && now >= call.Deadline))
+            else if ((call.Number < lastExecuted && call.Policy == RetryPolicy.IfNotExecuted) || CannotRetry(call) || (call.WasSent && now >= call.Deadline))
                 Complete(call, call.Failure, effects);
             else
                 Send(call, now, effects);
@@ -227,7 +227,7 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
         }
 
         // Finding identical bytes in the log does not prove success, because they may be an older command from another member.
-        if ((call.IsCumulative && !isCommitFinal) || survivors?.IsAbsent(new LogIndex(call.After), call.Payload[0]) != true)
+        if ((call.IsCumulative && !isCommitFinal) || survivors?.IsAbsent(new LogIndex(call.IndexLowerBound), call.Payload[0]) != true)
         {
             Complete(call, call.Failure, effects);
             return false;
@@ -253,22 +253,22 @@ internal sealed class CallRetrier(RaftCore core, bool isCommitFinal, (int Comman
 
         foreach (var query in _queries.Where(IsExpired))
         {
-            query.Phase = RetryPhase.Ended;
+            query.Phase = RetryPhase.Completed;
             effects.Queries.Add(new QueryCompletion(query.Token, QueryOutcome.Offline, default, default, null));
         }
 
-        _commands.RemoveAll(static call => call.Phase == RetryPhase.Ended);
-        _queries.RemoveAll(static call => call.Phase == RetryPhase.Ended);
+        _commands.RemoveAll(static call => call.Phase == RetryPhase.Completed);
+        _queries.RemoveAll(static call => call.Phase == RetryPhase.Completed);
         foreach (var call in _commands.Concat(_queries))
             next = Min(next, call.Deadline);
         NextDeadline = next > now + MinCheckInterval ? next : now + MinCheckInterval;
 
-        bool IsExpired(RetriedCall call) => now >= call.Deadline || IsFutile(call);
+        bool IsExpired(RetriedCall call) => now >= call.Deadline || CannotRetry(call);
     }
 
     private void Complete(RetriedCall call, CommandFailure? failure, RaftEffects effects)
     {
-        call.Phase = RetryPhase.Ended;
+        call.Phase = RetryPhase.Completed;
         if (failure is null or { Outcome: OfflineOutcome.Unknown })
             _lastExecuted = Math.Max(_lastExecuted, call.Number);
         effects.Commands.Add(new CommandCompletion(call.Token, failure, call.Assigned));

@@ -45,7 +45,7 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// <summary>
     /// An exclusive lower bound for the log index of any attempt. The value is <see cref="ulong.MaxValue"/> before the first attempt.
     /// </summary>
-    public ulong After { get; set; } = ulong.MaxValue;
+    public ulong IndexLowerBound { get; set; } = ulong.MaxValue;
 
     /// <summary>The term of the last attempt.</summary>
     public Term Term { get; set; }
@@ -97,5 +97,5 @@ internal enum RetryPhase : byte
     InDoubt,
 
     /// <summary>The call's outcome is final.</summary>
-    Ended,
+    Completed,
 }

@@ -35,7 +35,7 @@ internal sealed class SessionTable(int capacity = 4096)
     /// </summary>
     /// <param name="session">A random id, which must be different after each restart.</param>
     /// <param name="number">A sequence number that is greater than the session's previous number.</param>
-    public CommandNumber Stamp(ulong session, ulong number) => new(session, number, _position);
+    public CommandNumber CreateCommandNumber(ulong session, ulong number) => new(session, number, _position);
 
     /// <summary>
     /// Whether the command has provably not been applied yet. If the result is false, the state machine must ignore the command.

@@ -34,7 +34,7 @@ internal sealed record BootstrapCheck
     public bool IsOutsideCluster { get; init; }
 
     /// <summary>The number of voters that bootstrapping needs.</summary>
-    private int Needed => BootstrapQuorum.SizeFor(Group.Safety.VoterCount, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
+    private int RequiredVoters => BootstrapQuorum.SizeFor(Group.Safety.VoterCount, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
     /// <summary>
     /// Checks, in this order, whether the group already exists, whether enough voters are present, and whether this node must wait for a
@@ -49,10 +49,10 @@ internal sealed record BootstrapCheck
         if (IsOutsideCluster && !isSeeded)
             return BootstrapDecision.OutsideCluster;
         var waiting = isSeeded ? BootstrapPermit.Refuse : BootstrapPermit.Wait;
-        if (Bonded.Count + 1 < Needed)
+        if (Bonded.Count + 1 < RequiredVoters)
             return new(waiting, null);
         var expected = members.Select(static s => s.Peer).OfType<PeerId>().Union(Bonded).Union(Awaited).ToList();
-        var needsAll = isSeeded || expected.Count + 1 > (2 * Needed) - 1;
+        var needsAll = isSeeded || expected.Count + 1 > (2 * RequiredVoters) - 1;
         if ((FindBusyPeer() ?? (needsAll ? FindUnbonded(expected, isSeeded) : null)) is { } awaited)
             return new(waiting, awaited);
         return isSeeded

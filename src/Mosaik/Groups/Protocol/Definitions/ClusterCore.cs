@@ -28,7 +28,7 @@ internal sealed class ClusterCore(Guid? configured)
     public bool IsConfirmed => configured is not { } id || Ids.Contains(id);
 
     /// <summary>The id of the cluster that the node has found, if it differs from the configured id; otherwise null.</summary>
-    public Guid? Other => IsConfirmed ? null : Ids.Count > 0 ? Ids[0] : _oldestOnPeers;
+    public Guid? MismatchedId => IsConfirmed ? null : Ids.Count > 0 ? Ids[0] : _oldestOnPeers;
 
     /// <summary>
     /// Whether the node may bootstrap a quorum-based group. If a cluster id is configured, the node must also hold data from that cluster.
@@ -83,7 +83,7 @@ internal sealed class ClusterCore(Guid? configured)
     /// <param name="newId">Creates an id; null unless this node is the leader.</param>
     public void OnGroupOnline(Func<Guid>? newId)
     {
-        HasData |= Other is null;
+        HasData |= MismatchedId is null;
 
         // Data and backups from earlier releases have no cluster id, so they adopt the configured id.
         if (Ids.Count == 0 && _oldestOnPeers is null && (configured ?? newId?.Invoke()) is { } id)

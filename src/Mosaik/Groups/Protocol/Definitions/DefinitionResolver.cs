@@ -11,7 +11,7 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
 {
     // The last conflict is remembered after the peers that announced it are gone. Otherwise this node would start an empty group while they
     // restart.
-    private Rival? _remembered;
+    private ConflictingGroup? _lastConflict;
 
     /// <summary>The last decision.</summary>
     public Resolution Current { get; private set; } = new(own.Id, own.Safety);
@@ -41,7 +41,7 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
         if (stored.Count > 0)
             return stored is [{ Safety: { } safety } only] ? (only.Id, safety) : (own.Id, own.Safety);
         var best = peers
-            .Where(s => s.Has(SightingFacts.Bootstrapped) && IsAdoptable(s) && (s.Id == own.Id || !HasBoth(peers, s, own.Id)))
+            .Where(s => s.Has(SightingFacts.Bootstrapped) && IsAdoptable(s) && (s.Id == own.Id || !PeerHasBoth(peers, s, own.Id)))
             .GroupBy(static s => s.Id)
             .OrderByDescending(g => (g.Count(), g.Key == own.Id, g.Key))
             .FirstOrDefault()?.First();
@@ -60,21 +60,21 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
 
     private GroupSighting? FindOnPeers(GroupId id, Safety safety, IReadOnlyList<GroupSighting> peers, bool existsHere, bool hasSeed)
     {
-        var others = peers.Where(s => s.Id != id && !local.WasOpen(s.Id) && !HasBoth(peers, s, id)).ToList();
-        var rivals = others.Where(static s => s.Has(SightingFacts.Bootstrapped)).GroupBy(static s => s.Id)
-            .Select(static g => new Rival(g.First(), g.Count()))
+        var others = peers.Where(s => s.Id != id && !local.WasOpen(s.Id) && !PeerHasBoth(peers, s, id)).ToList();
+        var conflicts = others.Where(static s => s.Has(SightingFacts.Bootstrapped)).GroupBy(static s => s.Id)
+            .Select(static g => new ConflictingGroup(g.First(), g.Count()))
             .ToList();
-        if (_remembered is { Group: var earlier } && earlier.Id != id && !local.WasOpen(earlier.Id) && !HasBoth(peers, earlier, id))
-            rivals.Add(_remembered);
+        if (_lastConflict is { Group: var earlier } && earlier.Id != id && !local.WasOpen(earlier.Id) && !PeerHasBoth(peers, earlier, id))
+            conflicts.Add(_lastConflict);
         var holders = peers.Count(s => s.Id == id && s.Has(SightingFacts.Bootstrapped));
         var exists = existsHere || holders > 0;
-        var rival = rivals.Where(r => !exists || Outweighs(r, safety, holders + 1)).MaxBy(static r => r.Holders);
+        var conflict = conflicts.Where(r => !exists || MustStopFor(r, safety, holders + 1)).MaxBy(static r => r.Holders);
 
         // Do not remember a conflict with the Available group if this node has a stored copy of that group's log (a seed). Once the
         // Available members stop, their data is still on disk and can be converted.
-        _remembered = hasSeed && rival?.Group.Id == own.BaseId ? null : rival;
-        if (rival is not null || exists || id != own.BaseId)
-            return rival?.Group;
+        _lastConflict = hasSeed && conflict?.Group.Id == own.BaseId ? null : conflict;
+        if (conflict is not null || exists || id != own.BaseId)
+            return conflict?.Group;
 
         // Peers that are configured for Majority mode conflict with an Available node even before they have bootstrapped. Otherwise, in a
         // first deployment, the Available node would come online long before they do.
@@ -85,15 +85,15 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
     /// Whether the local group must stop because a conflicting group also exists. Only the group with fewer members stops, and only if a
     /// single node can bootstrap it, because such a group was probably created by accident.
     /// </summary>
-    private bool Outweighs(Rival rival, Safety safety, int holders)
+    private bool MustStopFor(ConflictingGroup conflict, Safety safety, int holders)
     {
-        if (safety.VoterCount > 1 || rival.Group.Has(SightingFacts.AllowsEmptyStart) || rival.Group.Has(SightingFacts.Inferred))
+        if (safety.VoterCount > 1 || conflict.Group.Has(SightingFacts.AllowsEmptyStart) || conflict.Group.Has(SightingFacts.Inferred))
             return false;
-        return rival.Holders > holders || (rival.Holders == holders && safety.VoterCount == 0 && own.IsVariant(rival.Group));
+        return conflict.Holders > holders || (conflict.Holders == holders && safety.VoterCount == 0 && own.IsVariant(conflict.Group));
     }
 
-    private static bool HasBoth(IReadOnlyList<GroupSighting> peers, GroupSighting one, GroupId other) =>
+    private static bool PeerHasBoth(IReadOnlyList<GroupSighting> peers, GroupSighting one, GroupId other) =>
         peers.Any(s => s.Peer == one.Peer && s.Id == other);
 
-    private sealed record Rival(GroupSighting Group, int Holders);
+    private sealed record ConflictingGroup(GroupSighting Group, int Holders);
 }

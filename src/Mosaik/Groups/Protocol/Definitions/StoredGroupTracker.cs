@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Definitions;
 /// </summary>
 internal sealed class StoredGroupTracker(GroupDefinition own)
 {
-    private const SightingFacts Absent = SightingFacts.Bootstrapped | SightingFacts.Stored | SightingFacts.Suspended;
+    private const SightingFacts StoppedPeerFacts = SightingFacts.Bootstrapped | SightingFacts.Stored | SightingFacts.Suspended;
 
     // For each group id, one peer that stores the group. These groups differ only in their voter count.
     private readonly SortedDictionary<GroupId, GroupSighting> _holders = [];
@@ -29,7 +29,7 @@ internal sealed class StoredGroupTracker(GroupDefinition own)
             _holders.Remove(holder.Id);
         List<GroupSighting> all = [.. peers, .. _holders.Values];
         foreach (var sighting in peers.Where(s => s.Has(SightingFacts.Stored) && s.Safety is Safety.MajorityProfile && own.IsVariant(s)))
-            _holders[sighting.Id] = sighting with { Facts = Absent };
+            _holders[sighting.Id] = sighting with { Facts = StoppedPeerFacts };
         return all;
     }
 }

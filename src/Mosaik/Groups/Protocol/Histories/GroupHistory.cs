@@ -28,7 +28,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     private const long SimultaneousWindowMs = 1500;
 
     /// <summary>The placeholder id for a history that has only been used by releases without history ids.</summary>
-    public static UniqueId Unnamed => UniqueId.Zero;
+    public static UniqueId NoId => UniqueId.Zero;
 
     /// <summary>
     /// When the original history received its first write, in Unix milliseconds; <see cref="MaxTime"/> if no write is recorded.
@@ -56,7 +56,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// Whether the id was added to an existing group after an upgrade. Members that were offline at that time may have no id or a different
     /// id.
     /// </summary>
-    public bool IsAssigned => CreatedAt == 0 && RecoveryTerm.IsZero;
+    public bool HasRetroactiveId => CreatedAt == 0 && RecoveryTerm.IsZero;
 
     /// <summary>
     /// Whether <see cref="WrittenAt"/> still has to be recorded. Always false for a group that predates history ids, whose first write time
@@ -64,20 +64,20 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// </summary>
     public bool AwaitsFirstWrite => CreatedAt != 0 && WrittenAt == MaxTime;
 
-    public static GroupHistory Bootstrapped(UniqueId id, DateTimeOffset time) => new(id, id, StampOf(time), StampOf(time));
+    public static GroupHistory Bootstrapped(UniqueId id, DateTimeOffset time) => new(id, id, ToTimestamp(time), ToTimestamp(time));
 
-    public static GroupHistory Assigned(UniqueId id, DateTimeOffset time) => new(id, id, 0, StampOf(time));
+    public static GroupHistory WithRetroactiveId(UniqueId id, DateTimeOffset time) => new(id, id, 0, ToTimestamp(time));
 
     /// <summary>
     /// Creates the history for a restore or recovery. It keeps the predecessor's creation and first-write times, because it continues the
     /// same data.
     /// </summary>
-    public static GroupHistory Succeeding(GroupHistory? predecessor, UniqueId id, Term term, DateTimeOffset time) =>
-        new(id, predecessor?.Origin ?? id, predecessor?.CreatedAt ?? 0, StampOf(time))
+    public static GroupHistory SuccessorOf(GroupHistory? predecessor, UniqueId id, Term term, DateTimeOffset time) =>
+        new(id, predecessor?.Origin ?? id, predecessor?.CreatedAt ?? 0, ToTimestamp(time))
         {
             WrittenAt = predecessor?.WrittenAt ?? MaxTime,
             RecoveryTerm = term,
-            Superseded = [.. (predecessor?.Superseded ?? []).TakeLast(MaxSuperseded / 2), predecessor?.Id ?? Unnamed],
+            Superseded = [.. (predecessor?.Superseded ?? []).TakeLast(MaxSuperseded / 2), predecessor?.Id ?? NoId],
         };
 
     /// <summary>
@@ -94,7 +94,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             FencedBy = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             IsUnconfirmedRestore = reader.ReadBool(),
         };
-        return reader.Require(history.Id != Unnamed) ? history : null;
+        return reader.Require(history.Id != NoId) ? history : null;
     }
 
     public byte[] Encode()
@@ -127,7 +127,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         ? WrittenAt < other.WrittenAt
         : (CreatedAt, StartedAt, Id, WrittenAt).CompareTo((other.CreatedAt, other.StartedAt, other.Id, other.WrittenAt)) < 0;
 
-    public GroupHistory WithWrite(DateTimeOffset time) => AwaitsFirstWrite ? this with { WrittenAt = StampOf(time) } : this;
+    public GroupHistory WithWrite(DateTimeOffset time) => AwaitsFirstWrite ? this with { WrittenAt = ToTimestamp(time) } : this;
 
     /// <summary>Whether this history replaces <paramref name="other"/>, whose members must then discard their logs.</summary>
     public bool Supersedes(UniqueId other) => Superseded.Contains(other) && FencedBy != other;
@@ -139,9 +139,9 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     /// Applies an operator's decision to keep this history. Adds the discarded ids to <see cref="Superseded"/>, up to its limit, and clears
     /// <see cref="FencedBy"/> if it names a discarded history.
     /// </summary>
-    public GroupHistory Supersede(IEnumerable<UniqueId> rivals)
+    public GroupHistory Supersede(IEnumerable<UniqueId> discarded)
     {
-        var all = Superseded.AddRange(rivals.Except([Id, .. Superseded]).Take(MaxSuperseded - Superseded.Length));
+        var all = Superseded.AddRange(discarded.Except([Id, .. Superseded]).Take(MaxSuperseded - Superseded.Length));
         return all.Length == Superseded.Length && !IsUnconfirmedRestore
             ? this
             : this with { Superseded = all, IsUnconfirmedRestore = false, FencedBy = FencedBy is { } by && all.Contains(by) ? null : FencedBy };
@@ -155,5 +155,5 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         return younger.FencedBy is { } by ? merged.Fence(by) : merged;
     }
 
-    public static long StampOf(DateTimeOffset time) => Math.Max(1, time.ToUnixTimeMilliseconds());
+    public static long ToTimestamp(DateTimeOffset time) => Math.Max(1, time.ToUnixTimeMilliseconds());
 }

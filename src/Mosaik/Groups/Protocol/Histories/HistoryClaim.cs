@@ -32,7 +32,7 @@ internal sealed record HistoryClaim(
     /// <summary>Whether the member belongs to a history, which may still lack an id.</summary>
     public bool IsEstablished => History is not null || Voters.Count > 0;
 
-    public UniqueId Id => History?.Id ?? GroupHistory.Unnamed;
+    public UniqueId Id => History?.Id ?? GroupHistory.NoId;
 
     /// <summary>
     /// Decodes a claim, or returns null if it is malformed. Trailing bytes are ignored, so that later releases can add fields.

@@ -6,14 +6,14 @@ namespace Mosaik.Groups.Protocol.Histories;
 /// Describes a split brain: the group has two independent logs (histories) that both contain writes. An operator has to choose which to
 /// keep.
 /// </summary>
-/// <param name="Rival">The id of the other history, or <see cref="GroupHistory.Unnamed"/> if it has no id.</param>
+/// <param name="OtherHistoryId">The id of the other history, or <see cref="GroupHistory.NoId"/> if it has no id.</param>
 /// <param name="Peer">A connected member of the other history; null if there is none at present.</param>
 /// <param name="IsFenced">Whether the local member has stopped serving.</param>
-internal sealed record HistoryConflict(UniqueId Rival, PeerId? Peer, bool IsFenced);
+internal sealed record HistoryConflict(UniqueId OtherHistoryId, PeerId? Peer, bool IsFenced);
 
 /// <summary>The decision that the local member must discard its history and adopt a peer's history.</summary>
 /// <param name="Peer">A member of the winning history.</param>
-/// <param name="History">The id of the discarded history, or <see cref="GroupHistory.Unnamed"/> if it has no id.</param>
+/// <param name="History">The id of the discarded history, or <see cref="GroupHistory.NoId"/> if it has no id.</param>
 /// <param name="HasWrites">Whether the discarded history has writes.</param>
 /// <param name="AwaitsData">
 /// Whether the winning history has writes. If so, this node must wait for that data when it rejoins, instead of bootstrapping an empty

@@ -30,8 +30,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     // A leader that sends no claims, but whose Raft messages prove that it has a different history. Without history ids, neither side can
     // tell which history is older.
-    private GroupMember? _provenRival;
-    private bool _isKept;
+    private GroupMember? _conflictingLeader;
+    private bool _isKeptByOperator;
 
     /// <summary>The description of the local log that is sent to peers. The instance is replaced only when its content changes.</summary>
     public HistoryClaim Claim { get; private set; } = HistoryClaim.Empty;
@@ -55,7 +55,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private bool IsServing => core.Voters.Count > 0 && core.ReachesQuorum;
 
-    private bool IsFenced => _history?.FencedBy is not null || (_provenRival is not null && !_isKept);
+    private bool IsFenced => _history?.FencedBy is not null || (_conflictingLeader is not null && !_isKeptByOperator);
 
     /// <summary>Whether Raft may exchange messages on a bond.</summary>
     public bool IsOpen(PeerId peer, long bond) => Find(peer, bond) is { IsHidden: false };
@@ -133,13 +133,13 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         if (_hasWrites)
             _history = _history?.WithWrite(time);
         if (_servingSince == 0 && IsServing)
-            _servingSince = GroupHistory.StampOf(time);
+            _servingSince = GroupHistory.ToTimestamp(time);
         Refresh(now, effects);
     }
 
     public void AssignId(RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
-        _history = _candidate is { } id ? GroupHistory.Bootstrapped(id, time) : GroupHistory.Assigned(UniqueId.Random(random), time);
+        _history = _candidate is { } id ? GroupHistory.Bootstrapped(id, time) : GroupHistory.WithRetroactiveId(UniqueId.Random(random), time);
         Reevaluate(now, effects);
     }
 
@@ -154,28 +154,28 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             return "this node is a learner or has no usable copy of the data";
         if (core.ReachesQuorum)
             return "a quorum of its voters is reachable";
-        _history = GroupHistory.Succeeding(_history, UniqueId.Random(random), RaftCore.RecoveryTermAfter(core.Term), time);
+        _history = GroupHistory.SuccessorOf(_history, UniqueId.Random(random), RaftCore.RecoveryTermAfter(core.Term), time);
         Reevaluate(now, effects);
         core.Recover(now, effects);
         return null;
     }
 
     /// <summary>
-    /// Applies an operator's decision to keep the local history and discard <paramref name="rivals"/>. Returns null on success, or a
+    /// Applies an operator's decision to keep the local history and discard <paramref name="discarded"/>. Returns null on success, or a
     /// sentence fragment that explains the refusal.
     /// </summary>
-    public string? Keep(IReadOnlyCollection<UniqueId> rivals, RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
+    public string? KeepLocalHistory(IReadOnlyCollection<UniqueId> discarded, RandomSource random, DateTimeOffset time, TimeSpan now, RaftEffects effects)
     {
         if (!Claim.IsEstablished || Yield is not null || core.IsUnloaded)
             return "this node has no copy of the data";
 
         // Also supersede every history that the discarded histories had superseded, in case a node returns with such an old data directory.
         var inherited = _peers.Values.Select(static peer => peer.Claim?.History).OfType<GroupHistory>()
-            .Where(history => rivals.Contains(history.Id)).SelectMany(static history => history.Superseded);
-        var kept = (_history ?? GroupHistory.Assigned(UniqueId.Random(random), time)).Supersede(rivals);
-        if (!rivals.All(kept.Superseded.Contains))
+            .Where(history => discarded.Contains(history.Id)).SelectMany(static history => history.Superseded);
+        var kept = (_history ?? GroupHistory.WithRetroactiveId(UniqueId.Random(random), time)).Supersede(discarded);
+        if (!discarded.All(kept.Superseded.Contains))
             return "a history cannot replace itself, or more than 64 others";
-        (_history, _isKept) = (kept.Supersede(inherited), true);
+        (_history, _isKeptByOperator) = (kept.Supersede(inherited), true);
         Reevaluate(now, effects);
         return null;
     }
@@ -197,7 +197,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     {
         effects.OtherHistoryOf = null;
         if (core.IsVoter)
-            (_provenRival, _isKept) = (_peers[leader].Member, false);
+            (_conflictingLeader, _isKeptByOperator) = (_peers[leader].Member, false);
         else
             (effects.Termination, Yield) = (null, YieldTo(_peers[leader]));
         Reevaluate(now, effects);
@@ -274,11 +274,11 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         var isStopped = IsFenced || Yield is not null;
         core.SetFenced(isStopped, now, effects);
         foreach (var peer in _peers.Values)
-            Connect(peer, !isStopped && IsConnectable(peer.Relation) && peer.Member != _provenRival, now, effects);
+            Connect(peer, !isStopped && IsConnectable(peer.Relation) && peer.Member != _conflictingLeader, now, effects);
 
-        var rival = _peers.Values.FirstOrDefault(static peer => peer is { IsVoter: true, Relation: HistoryRelation.Older or HistoryRelation.Younger });
-        Conflict = Yield is null && (IsFenced || rival is not null)
-            ? new HistoryConflict(_history?.FencedBy ?? rival?.Claim?.Id ?? GroupHistory.Unnamed, (rival?.Member ?? _provenRival)?.PeerId, IsFenced)
+        var conflicting = _peers.Values.FirstOrDefault(static peer => peer is { IsVoter: true, Relation: HistoryRelation.Older or HistoryRelation.Younger });
+        Conflict = Yield is null && (IsFenced || conflicting is not null)
+            ? new HistoryConflict(_history?.FencedBy ?? conflicting?.Claim?.Id ?? GroupHistory.NoId, (conflicting?.Member ?? _conflictingLeader)?.PeerId, IsFenced)
             : null;
     }
 

@@ -18,7 +18,7 @@ internal static class HistoryRule
         // Each voter has a random incarnation id that is used with only one log. A voter in both voter sets therefore proves that the logs
         // are related.
         var sharesVoter = own.Voters.Intersect(other.Voters).Any();
-        var isOlder = own.History is null || (other.History is { } rival && own.History.IsOlderThan(rival));
+        var isOlder = own.History is null || (other.History is { } otherHistory && own.History.IsOlderThan(otherHistory));
         var (wins, loses) = (Supersedes(own, other, sharesVoter), Supersedes(other, own, sharesVoter));
         if (wins || loses)
             return (wins == loses ? isOlder : wins) ? HistoryRelation.Prevails : HistoryRelation.Superseded;
@@ -38,7 +38,7 @@ internal static class HistoryRule
         return prevails ? HistoryRelation.Prevails : HistoryRelation.Unused;
     }
 
-    private static bool PredatesIds(HistoryClaim claim) => claim.History is null or { IsAssigned: true };
+    private static bool PredatesIds(HistoryClaim claim) => claim.History is null or { HasRetroactiveId: true };
 
     // A member whose uncommitted bootstrap entry does not match the group's origin can still join in two cases. (1) It has writes and the
     // group predates history ids. The origin is then random instead of a hash of the bootstrap entry, so the mismatch proves nothing. (2)
@@ -61,10 +61,10 @@ internal static class HistoryRule
         // The history from before a recovery cannot be recognized by id if it never had one, or lost it in a downgrade. Compare terms
         // instead: a recovery jumps to a much higher term, so the earlier history's last term is below RecoveryTerm.
         var isBeforeRecovery = (history.CreatedAt == 0 || sharesVoter) && other.LastTerm < history.RecoveryTerm;
-        var supersedesUnnamed = history.Superseded.Contains(GroupHistory.Unnamed);
+        var supersedesNoId = history.Superseded.Contains(GroupHistory.NoId);
         return other.History is null
-            ? isBeforeRecovery || (supersedesUnnamed && !sharesVoter && history.RecoveryTerm.IsZero)
-            : history.Superseded.Contains(other.Id) || ((supersedesUnnamed || sharesVoter) && isBeforeRecovery && other.History.IsAssigned);
+            ? isBeforeRecovery || (supersedesNoId && !sharesVoter && history.RecoveryTerm.IsZero)
+            : history.Superseded.Contains(other.Id) || ((supersedesNoId || sharesVoter) && isBeforeRecovery && other.History.HasRetroactiveId);
     }
 }
 

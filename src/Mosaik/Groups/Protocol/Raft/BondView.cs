@@ -82,7 +82,7 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     public ulong? ReportedIndex { get; set; }
 
     /// <summary>On the leader, the last time at which the peer confirmed that it receives the leader's messages.</summary>
-    public TimeSpan AnsweredAt { get; set; }
+    public TimeSpan RespondedAt { get; set; }
 
     /// <summary>
     /// In Majority mode, whether the peer is known to have a nonempty log. Once true, this holds until the peer's process exits.

@@ -10,7 +10,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKinds)
 {
     // Maps each command to its last index. The map is filled lazily from the end of the log, so all searches together need only one pass.
-    private Dictionary<ReadOnlyMemory<byte>, ulong>? _lastOf;
+    private Dictionary<ReadOnlyMemory<byte>, ulong>? _lastIndexOf;
     private ulong _unread = end.Value;
 
     /// <summary>Whether the log has the command at the index and term that a leader assigned to it.</summary>
@@ -21,16 +21,16 @@ internal sealed class EntrySearch(ILogStore log, LogIndex end, bool hasKinds)
     /// <summary>Whether the command provably does not appear after the index <paramref name="after"/>.</summary>
     public bool IsAbsent(LogIndex after, ReadOnlyMemory<byte> command)
     {
-        _lastOf ??= new(new SameBytes());
+        _lastIndexOf ??= new(new SameBytes());
         for (; _unread > after.Value; _unread--)
         {
             if (!log.TryGet(new LogIndex(_unread), out var entry))
                 return false; // compacted, or covered by an installed snapshot
             if (CommandOf(entry) is { } found)
-                _lastOf.TryAdd(found, _unread);
+                _lastIndexOf.TryAdd(found, _unread);
         }
 
-        return _lastOf.GetValueOrDefault(command) <= after.Value;
+        return _lastIndexOf.GetValueOrDefault(command) <= after.Value;
     }
 
     /// <summary>

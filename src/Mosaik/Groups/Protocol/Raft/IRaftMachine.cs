@@ -36,7 +36,7 @@ internal interface IRaftMachine
     /// <summary>
     /// Lets the leader rewrite commands before appending them, for example to insert timestamps. Each command must keep its length.
     /// </summary>
-    ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => commands;
+    ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => commands;
 
     /// <summary>
     /// Whether a command stores application data. False for housekeeping commands such as lease renewals and snapshot requests.

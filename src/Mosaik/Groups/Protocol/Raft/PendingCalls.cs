@@ -15,30 +15,30 @@ namespace Mosaik.Groups.Protocol.Raft;
 internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bool isCommitFinal)
 {
     // Ordered by index. The items before the head have completed.
-    private readonly List<Execute> _executes = [];
+    private readonly List<Execute> _appendedCalls = [];
     private int _head;
     private readonly Dictionary<ulong, Forwarded> _forwarded = [];
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _commandDeadlines = new();
     private readonly Queue<(ulong Id, TimeSpan Deadline)> _queryDeadlines = new();
-    private readonly DeadlineExtension _commandGrace = new();
-    private readonly DeadlineExtension _queryGrace = new();
+    private readonly DeadlineExtension _commandExtension = new();
+    private readonly DeadlineExtension _queryExtension = new();
     private long _sent;
 
-    public int Count => _executes.Count - _head + _forwarded.Count;
+    public int Count => _appendedCalls.Count - _head + _forwarded.Count;
 
     /// <summary>When the next forwarded call or query times out.</summary>
     public TimeSpan NextDeadline
     {
         get
         {
-            var commands = _commandGrace.Of(Head(_commandDeadlines));
-            var queries = _queryGrace.Of(Head(_queryDeadlines));
+            var commands = _commandExtension.Of(Head(_commandDeadlines));
+            var queries = _queryExtension.Of(Head(_queryDeadlines));
             return commands < queries ? commands : queries;
         }
     }
 
     /// <summary>Adds a call that the leader has appended. The call succeeds when its last index is committed with the given term.</summary>
-    public void AddExecute(object token, LogRange assigned, Term term) => _executes.Add(new Execute(token, assigned, term));
+    public void AddAppended(object token, LogRange assigned, Term term) => _appendedCalls.Add(new Execute(token, assigned, term));
 
     /// <summary>Adds a call that is forwarded to the leader, and returns its request id.</summary>
     public ulong AddForward(object token, int count, SubmitMode mode, BondView bond, TimeSpan deadline)
@@ -67,10 +67,10 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// The sequence number of the request that was just answered, or 0 for other progress. Only commands sent after it are extended.
     /// </param>
     /// <param name="until">The earliest time at which the commands may time out.</param>
-    public void ExtendCommandDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_commandDeadlines, _commandGrace, bond, sequence, until);
+    public void ExtendCommandDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_commandDeadlines, _commandExtension, bond, sequence, until);
 
     /// <summary>Like <see cref="ExtendCommandDeadlines"/>, for queries.</summary>
-    public void ExtendQueryDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_queryDeadlines, _queryGrace, bond, sequence, until);
+    public void ExtendQueryDeadlines(BondView bond, long sequence, TimeSpan until) => ExtendDeadlines(_queryDeadlines, _queryExtension, bond, sequence, until);
 
     /// <summary>Handles the leader's acknowledgement of a forwarded call. Returns false if the range does not match the call.</summary>
     public bool TryAcknowledge(ulong id, LogRange assigned, Term term, RaftEffects effects)
@@ -83,7 +83,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         if (call.Mode == SubmitMode.Feed)
             effects.Commands.Add(new CommandCompletion(call.Token, null, assigned));
         else
-            AddExecute(call.Token, assigned, term);
+            AddAppended(call.Token, assigned, term);
         return true;
     }
 
@@ -99,19 +99,19 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// </summary>
     public LogRange? AwaitedIn(ulong first, ulong last)
     {
-        if (_head == _executes.Count)
+        if (_head == _appendedCalls.Count)
             return null;
-        var start = Math.Max(first, _executes[_head].Assigned.Start.Value);
-        var end = Math.Min(last, _executes[^1].Assigned.End.Value);
+        var start = Math.Max(first, _appendedCalls[_head].Assigned.Start.Value);
+        var end = Math.Min(last, _appendedCalls[^1].Assigned.End.Value);
         return start <= end ? LogRange.Of(start, end) : null;
     }
 
     /// <summary>Completes the calls whose last index is committed. A call fails if a different entry was committed at that index.</summary>
     public void Commit(ILogStore log, LogIndex committed, RaftEffects effects)
     {
-        while (_head < _executes.Count && _executes[_head].Assigned.End <= committed)
+        while (_head < _appendedCalls.Count && _appendedCalls[_head].Assigned.End <= committed)
         {
-            var call = _executes[_head];
+            var call = _appendedCalls[_head];
             var term = log.TermAt(call.Assigned.End);
 
             // The local entry at this index is from an older term and is about to be replaced by the leader's entry. Keep waiting.
@@ -139,12 +139,12 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// </summary>
     public void Truncate(ulong at, ILogStore log, RaftEffects effects)
     {
-        for (var i = _executes.Count - 1; i >= _head && _executes[i].Assigned.End.Value >= at; i--)
+        for (var i = _appendedCalls.Count - 1; i >= _head && _appendedCalls[i].Assigned.End.Value >= at; i--)
         {
-            var call = _executes[i];
+            var call = _appendedCalls[i];
             if (log.TermAt(call.Assigned.End) != call.Term)
                 continue;
-            _executes.RemoveAt(i);
+            _appendedCalls.RemoveAt(i);
             effects.Commands.Add(new CommandCompletion(
                 call.Token, new(OfflineOutcome.Unknown, OfflineReason.Overwritten), call.Assigned));
         }
@@ -156,9 +156,9 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// </summary>
     public void Install(LogIndex snapshotIndex, RaftEffects effects)
     {
-        for (; _head < _executes.Count && _executes[_head].Assigned.End <= snapshotIndex; _head++)
+        for (; _head < _appendedCalls.Count && _appendedCalls[_head].Assigned.End <= snapshotIndex; _head++)
         {
-            var call = _executes[_head];
+            var call = _appendedCalls[_head];
             effects.Commands.Add(new CommandCompletion(
                 call.Token, new(OfflineOutcome.Unknown, OfflineReason.Overwritten), call.Assigned));
         }
@@ -169,7 +169,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// <summary>Fails the forwarded calls and queries that have timed out.</summary>
     public void Expire(TimeSpan now, RaftEffects effects)
     {
-        while (_commandDeadlines.TryPeek(out var oldest) && _commandGrace.Of(oldest.Deadline) <= now)
+        while (_commandDeadlines.TryPeek(out var oldest) && _commandExtension.Of(oldest.Deadline) <= now)
         {
             _commandDeadlines.Dequeue();
             if (_forwarded.Remove(oldest.Id, out var call))
@@ -177,7 +177,7 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
                     call.Token, new(OfflineOutcome.Unknown, OfflineReason.ForwardTimeout), null));
         }
 
-        while (_queryDeadlines.TryPeek(out var oldest) && _queryGrace.Of(oldest.Deadline) <= now)
+        while (_queryDeadlines.TryPeek(out var oldest) && _queryExtension.Of(oldest.Deadline) <= now)
         {
             _queryDeadlines.Dequeue();
             if (_forwarded.Remove(oldest.Id, out var call))
@@ -188,10 +188,10 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     /// <summary>Fails all requests, because their outcome cannot be learned after a change of term, leader or role.</summary>
     public void FailAll(RaftEffects effects)
     {
-        foreach (var call in CollectionsMarshal.AsSpan(_executes)[_head..])
+        foreach (var call in CollectionsMarshal.AsSpan(_appendedCalls)[_head..])
             effects.Commands.Add(new CommandCompletion(
                 call.Token, new(OfflineOutcome.Unknown, OfflineReason.LeadershipLost), call.Assigned));
-        _executes.Clear();
+        _appendedCalls.Clear();
         _head = 0;
 
         // Iterate over the queues instead of the dictionary, to fail the requests in the order in which they were sent.
@@ -239,14 +239,14 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
 
     // Extends the deadlines only if the oldest pending request can still be answered. If a later request was answered first, or the request
     // was sent on a previous bond, it has been lost and must time out.
-    private void ExtendDeadlines(Queue<(ulong Id, TimeSpan Deadline)> waiting, DeadlineExtension grace, BondView bond, long sequence, TimeSpan until)
+    private void ExtendDeadlines(Queue<(ulong Id, TimeSpan Deadline)> waiting, DeadlineExtension extension, BondView bond, long sequence, TimeSpan until)
     {
         for (; waiting.TryPeek(out var next); waiting.Dequeue())
         {
             if (!_forwarded.TryGetValue(next.Id, out var call))
                 continue;
             if (call.Bond == bond.Number && call.Sequence > sequence)
-                grace.Extend(until);
+                extension.Extend(until);
             return;
         }
     }
@@ -254,9 +254,9 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
     private void TrimCompleted()
     {
         const int MinTrimCount = 1024;
-        if (_head != _executes.Count && (_head < MinTrimCount || _head < _executes.Count / 2))
+        if (_head != _appendedCalls.Count && (_head < MinTrimCount || _head < _appendedCalls.Count / 2))
             return;
-        _executes.RemoveRange(0, _head);
+        _appendedCalls.RemoveRange(0, _head);
         _head = 0;
     }
 

@@ -30,7 +30,7 @@ internal sealed partial class RaftCore
     /// <param name="token">Identifies the call. Calls must be registered in log order.</param>
     /// <param name="assigned">The log indices of the commands.</param>
     /// <param name="term">The term in which they were appended.</param>
-    public void Await(object token, LogRange assigned, Term term) => _pending.AddExecute(token, assigned, term);
+    public void Await(object token, LogRange assigned, Term term) => _pending.AddAppended(token, assigned, term);
 
     /// <summary>
     /// Proposes commands, which are appended contiguously and in order. The call produces exactly one <see cref="CommandCompletion"/>, now
@@ -74,7 +74,7 @@ internal sealed partial class RaftCore
         else
             _step.Send(bond, RaftFrames.ForwardCommand(
                 commands, _pending.AddForward(token, commands.Length, mode, bond, now + _settings.ForwardTimeout), bond.IsExtended ? _term : null));
-        Leave();
+        Exit();
     }
 
     /// <summary>
@@ -101,7 +101,7 @@ internal sealed partial class RaftCore
             _step.Send(bond, RaftFrames.ForwardQuery(query.Span, _pending.AddQuery(token, bond, deadline)));
         else
             effects.Queries.Add(new QueryCompletion(token, QueryOutcome.Offline, default, default, null));
-        Leave();
+        Exit();
     }
 
     /// <summary>
@@ -119,7 +119,7 @@ internal sealed partial class RaftCore
                 _step.Send(leader, RaftFrames.ActivateLevel(level));
         }
 
-        Leave();
+        Exit();
         return obstacle;
     }
 
@@ -132,7 +132,7 @@ internal sealed partial class RaftCore
         _leading?.SetSealed(isSealed);
         if (LeaderBond is { } leader)
             _step.Send(leader, RaftFrames.SealRequest(isSealed));
-        Leave();
+        Exit();
         return null;
     }
 
@@ -156,7 +156,7 @@ internal sealed partial class RaftCore
 
     private bool OnForward(BondView bond, ForwardMessage message)
     {
-        if (message is ForwardMessage.CommandAck && _carried.TermOfAnswersOn(bond) is { } earlier)
+        if (message is ForwardMessage.CommandAck && _carried.TermOfAcksOn(bond) is { } earlier)
             return OnForwardResponse(bond, message, earlier);
         if (_leading is { } leading)
             return OnForwarded(leading, bond, message);
@@ -193,10 +193,10 @@ internal sealed partial class RaftCore
 
     private bool OnForwardResponse(BondView bond, ForwardMessage message, Term term)
     {
-        if (message is ForwardMessage.QueryResponse response && _pending.SequenceOf(response.RequestId) is { } asked)
+        if (message is ForwardMessage.QueryResponse response && _pending.SequenceOf(response.RequestId) is { } querySequence)
         {
             _pending.Answer(response.RequestId, response.Result, response.Position, _step.Effects);
-            ExtendDeadlines(bond, asked);
+            ExtendDeadlines(bond, querySequence);
         }
 
         if (message is not ForwardMessage.CommandAck ack)

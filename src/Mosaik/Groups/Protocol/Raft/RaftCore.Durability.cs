@@ -51,7 +51,7 @@ internal sealed partial class RaftCore
             _earlyElection.OnHistoryRestored();
         if (!_term.IsZero && (_settings.IsMajority || isMixed || knownPeers.Count > 0))
             _earlyElection.Disable();   // other members may have state
-        Leave();
+        Exit();
     }
 
     /// <summary>Called by the storage when the log, as of the last write request, is durable up to <paramref name="upTo"/>.</summary>
@@ -60,7 +60,7 @@ internal sealed partial class RaftCore
         Enter(now, effects);
         if (_log.TryRaiseStored(upTo) && _following is { IsVerified: true } leader)
             leader.SendDeferredResponse();
-        Leave();
+        Exit();
     }
 
     private void IssueWriteRequest()

@@ -21,13 +21,13 @@ internal sealed partial class RaftCore
     /// <summary>
     /// In Majority mode, whether this node is connected to a quorum of voters, or is in contact with a leader that has a quorum.
     /// </summary>
-    public bool ReachesQuorum => !_quorum.QuorumStatus.LacksQuorum || (HearsLeader && !IsMinority);
+    public bool ReachesQuorum => !_quorum.QuorumStatus.LacksQuorum || (HasLeaderContact && !IsMinority);
 
     private bool MayLead => State == RaftState.Running && _authorized && _quorum.IsVoter && !_isFenced && !IsUnloaded;
 
     private bool MayCampaign => MayLead && _quorum.IsCandidate && !_isExcluded;
 
-    private bool HearsLeader => _following is { } leader && _bonds.Contains(leader.Member.PeerId)
+    private bool HasLeaderContact => _following is { } leader && _bonds.Contains(leader.Member.PeerId)
         && _step.Now < leader.HeardAt + _settings.ElectionTimeout;
 
     /// <summary>Reports whether all known members are connected. The driver calls it again whenever the connections change.</summary>
@@ -35,7 +35,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         _earlyElection.Plan(areAllBonded);
-        Leave();
+        Exit();
     }
 
     /// <summary>Sets whether this voter may take part in bootstrapping the group.</summary>
@@ -58,7 +58,7 @@ internal sealed partial class RaftCore
         var entry = ConfigEntry.Recovery(_settings.Member, _log.Configs.Last);
         Invariant.Always(_log.TryAppend(new LogEntry(_term, entry.Encode())), "a recovery may follow any voter set");
         BecomeCandidate();
-        Leave();
+        Exit();
     }
 
     /// <summary>Fences or unfences this node because of a split-brain conflict. A fenced node follows no leader and does not campaign.</summary>
@@ -68,7 +68,7 @@ internal sealed partial class RaftCore
         if (isFenced && !_isFenced)
             BecomeFollower(_term);
         _isFenced = isFenced;
-        Leave();
+        Exit();
     }
 
     /// <summary>Fails all calls in flight, because another core replaces this one.</summary>
@@ -76,7 +76,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         LeaveTerm();
-        Leave();
+        Exit();
     }
 
     private void StartEarly()
@@ -235,7 +235,7 @@ internal sealed partial class RaftCore
 
         if (!_quorum.HasLeaderStickiness || request.Term <= _term || request.IsSuccessor)
             return false;
-        return _leading?.HasQuorum ?? HearsLeader;
+        return _leading?.HasQuorum ?? HasLeaderContact;
     }
 
     /// <summary>
@@ -246,7 +246,7 @@ internal sealed partial class RaftCore
     private void Preempt(Term requestedTerm)
     {
         var isBefore = Role == RaftRole.Follower ? requestedTerm >= _term : requestedTerm > _term;
-        if (!isBefore || Role == RaftRole.Leader || HearsLeader || !MayCampaign)
+        if (!isBefore || Role == RaftRole.Leader || HasLeaderContact || !MayCampaign)
             return;
         _quorum.Preempt(requestedTerm);
         _timer.Shorten();

@@ -197,14 +197,14 @@ internal sealed partial class RaftCore
         }
 
         var wasLagging = leader.IsLagging;
-        Verified(leader, bond, index, message.LeaderCommit);
+        OnLogVerified(leader, bond, index, message.LeaderCommit);
         if (wasLagging && !leader.IsLagging)
             _step.Raise(new RaftEvent.CatchUpCompleted(bond.Peer, _log.Last));
         return true;
     }
 
     /// <summary>Acknowledges and commits a log prefix that matches the leader's log, unless this member is still lagging.</summary>
-    private void Verified(AcceptedLeader leader, BondView bond, ulong index, LogIndex leaderCommit)
+    private void OnLogVerified(AcceptedLeader leader, BondView bond, ulong index, LogIndex leaderCommit)
     {
         // This member is still lagging if it has not reached the leader's commit index. The catch-up then continues with the leader's next
         // message.

@@ -6,7 +6,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 // The methods that every input to the core calls on entry and exit, including the invariant checks.
 internal sealed partial class RaftCore
 {
-    /// <summary>Starts processing an input. Every path must finish with <see cref="Leave"/>.</summary>
+    /// <summary>Starts processing an input. Every path must finish with <see cref="Exit"/>.</summary>
     private void Enter(TimeSpan now, RaftEffects effects) => _step.Begin(now, effects);
 
     /// <summary>
@@ -23,7 +23,7 @@ internal sealed partial class RaftCore
 
     /// <summary>Checks the invariants that hold between any two inputs.</summary>
     [Conditional("CHECKED")]
-    private void Leave()
+    private void Exit()
     {
         CheckSafety();
         Invariant.Holds(_log.Configs.LastIndex <= _log.Last.Index.Value);

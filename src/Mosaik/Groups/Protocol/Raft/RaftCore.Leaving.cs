@@ -39,8 +39,8 @@ internal sealed partial class RaftCore
         Enter(now, effects);
         EndQuiescence();
         _departure.Announce();
-        _timer.Yields = true;
-        Leave();
+        _timer.IsLeaving = true;
+        Exit();
     }
 
     /// <inheritdoc cref="Leaving.Departure.MarkUrgent"/>
@@ -48,7 +48,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         _departure.MarkUrgent();
-        Leave();
+        Exit();
     }
 
     /// <summary>Makes the departure final, whether or not the leader has released this node.</summary>
@@ -56,7 +56,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         _departure.Finish();
-        Leave();
+        Exit();
     }
 
     /// <summary>
@@ -71,7 +71,7 @@ internal sealed partial class RaftCore
         var hasSuccessor = _leading?.BeginTransfer() ?? false;
         if (hasSuccessor)
             _carried.Announce(_term, null, null);
-        Leave();
+        Exit();
         return hasSuccessor;
     }
 

@@ -23,7 +23,7 @@ internal sealed partial class RaftCore
 
     // Whether this node considers the leader alive, and therefore ignores pre-vote requests. Available mode requires contact within two
     // heartbeats, so that a member with a long election timeout does not delay a failover.
-    private bool VouchesForLeader => HearsLeader && (_settings.IsMajority || _step.Now < LeaderHeardAt + (2 * _settings.HeartbeatInterval));
+    private bool ConsidersLeaderAlive => HasLeaderContact && (_settings.IsMajority || _step.Now < LeaderHeardAt + (2 * _settings.HeartbeatInterval));
 
     /// <summary>
     /// Reports an ICMP "port unreachable" error for a peer, which suggests that it has crashed. Any later message from the peer clears the
@@ -35,7 +35,7 @@ internal sealed partial class RaftCore
         if (State == RaftState.Running && CanPreVote && _following is { } leader && leader.Member.PeerId == peer
             && _bonds.Find(leader.Member) is { IsFailedLeader: false } bond)
             OnLeaderCrashed(leader, bond);
-        Leave();
+        Exit();
     }
 
     private void OnLeaderCrashed(AcceptedLeader leader, BondView leaderBond)
@@ -83,8 +83,8 @@ internal sealed partial class RaftCore
     private void OnPreVote(BondView bond, in PreVote request)
     {
         bond.HasLog |= !request.Last.Index.IsZero;
-        bond.IgnoredPreVote = VouchesForLeader ? (request, _step.Now) : null;
-        if (VouchesForLeader)
+        bond.IgnoredPreVote = ConsidersLeaderAlive ? (request, _step.Now) : null;
+        if (ConsidersLeaderAlive)
         {
             // Probe the leader. If it has crashed, the packet triggers a "port unreachable" error.
             if (LeaderBond is { IsPulsed: true } leader)

@@ -39,7 +39,7 @@ internal sealed partial class RaftCore
             _timer.RestartAt(heardAt);
         }
 
-        Leave();
+        Exit();
     }
 
     private void EndQuiescence()

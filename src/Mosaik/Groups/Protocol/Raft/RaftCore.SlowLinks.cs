@@ -16,7 +16,7 @@ internal sealed partial class RaftCore
         Enter(now, effects);
         if (State != RaftState.Terminated && _bonds.Find(peer) is { } bond)
             ExtendTimeouts(bond);
-        Leave();
+        Exit();
     }
 
     /// <summary>
@@ -28,7 +28,7 @@ internal sealed partial class RaftCore
         _isExcluded = isExcluded;
         if (isExcluded && Role != RaftRole.Follower)
             BecomeFollower(_term);
-        Leave();
+        Exit();
     }
 
     private void ExtendTimeouts(BondView bond)

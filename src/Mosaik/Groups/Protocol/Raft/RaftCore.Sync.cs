@@ -108,7 +108,7 @@ internal sealed partial class RaftCore : ICatchUpHost
         if (_following is not { } following)
             throw new InvalidOperationException("A catch-up completed although this node follows no leader.");
         (following.CatchUp, following.IsBehind) = (null, false);
-        Verified(following, leader, verified.Value, buffered.Any() && verified < leaderCommit ? verified : leaderCommit);
+        OnLogVerified(following, leader, verified.Value, buffered.Any() && verified < leaderCommit ? verified : leaderCommit);
         if (following.IsLagging)
             return true;
         _step.Raise(new RaftEvent.CatchUpCompleted(leader.Peer, _log.Last));

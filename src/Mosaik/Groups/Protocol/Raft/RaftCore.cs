@@ -198,7 +198,7 @@ internal sealed partial class RaftCore
     public IReadOnlyList<GroupMember> CurrentVoters => _log.Configs.Current?.List ?? [];
 
     /// <summary>Whether this node is in the last committed voter set; always true in Available mode.</summary>
-    public bool IsEffectiveVoter => _quorum.IsEffective;
+    public bool IsEffectiveVoter => _quorum.IsCommittedVoter;
 
     /// <summary>
     /// Whether this node is online and, in Majority mode, the committed voter set has its target size and all voters are present.
@@ -228,7 +228,7 @@ internal sealed partial class RaftCore
         Enter(now, effects);
         _log.Start();
         _timer.Start();
-        Leave();
+        Exit();
     }
 
     /// <summary>
@@ -246,7 +246,7 @@ internal sealed partial class RaftCore
         _authorized = isAuthorized;
         if (!isAuthorized && Role != RaftRole.Follower)
             BecomeFollower(_term);
-        Leave();
+        Exit();
     }
 
     /// <summary>Reports a new bond, which replaces any existing bond with the same peer.</summary>
@@ -265,7 +265,7 @@ internal sealed partial class RaftCore
         Enter(now, effects);
         if (State != RaftState.Terminated && member.PeerId != _settings.Self)
             AddBond(new BondView(number, member, isExtended, isVoter, traits) { EstablishedAt = now, Profile = profile });
-        Leave();
+        Exit();
     }
 
     /// <summary>Reports that a bond has closed.</summary>
@@ -280,7 +280,7 @@ internal sealed partial class RaftCore
         _bonds.Find(peer)?.LastHeardAt = heardAt;
         if (State != RaftState.Terminated)
             RemoveBond(peer, departed);
-        Leave();
+        Exit();
     }
 
     /// <summary>Reports that part of a message has arrived on a bond. A large response in transit shows that the peer is alive.</summary>
@@ -288,7 +288,7 @@ internal sealed partial class RaftCore
     {
         Enter(now, effects);
         OnCatchUpActivity(peer);
-        Leave();
+        Exit();
     }
 
     /// <summary>
@@ -300,7 +300,7 @@ internal sealed partial class RaftCore
         Enter(now, effects);
         if (State != RaftState.Terminated && _bonds.Find(peer) is { } bond && !TryHandle(bond, message))
             _step.Effects.Closes.Add((bond.Number, CloseCode.ProtocolViolation));
-        Leave();
+        Exit();
     }
 
     /// <summary>Runs the timers that are due (the tick).</summary>
@@ -309,7 +309,7 @@ internal sealed partial class RaftCore
         Enter(now, effects);
         if (State != RaftState.Terminated)
             RunTimers();
-        Leave();
+        Exit();
     }
 
     /// <summary>Ends a step: appends, broadcasts and responds for all inputs since the previous flush.</summary>
@@ -331,7 +331,7 @@ internal sealed partial class RaftCore
 
         CheckSafety();
         IssueWriteRequest();
-        Leave();
+        Exit();
     }
 
     private void RunTimers()

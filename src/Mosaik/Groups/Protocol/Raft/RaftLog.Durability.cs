@@ -34,7 +34,7 @@ internal sealed partial class RaftLog
 
         // Proceed as if the snapshot had just been installed, and the entries had arrived after it.
         Configs.Commit(begin.Value);
-        _committed();
+        _onCommitted();
         while (Last.Index < end.Index)
         {
             for (var (count, bytes) = (0, 0); count < _settings.ReplayBatchSize && bytes < SliceBytes && source.TryGet(Last.Index.Next, out var entry); count++)
@@ -47,7 +47,7 @@ internal sealed partial class RaftLog
 
             ApplyUpTo(Math.Min(committed.Value, Last.Index.Value), isReplay: true, end: end);
             Configs.Commit(Committed.Index.Value);
-            _committed();
+            _onCommitted();
         }
 
         source.ResetTo(end);
@@ -56,7 +56,7 @@ internal sealed partial class RaftLog
     /// <summary>Records that the log is durable up to an index. Returns whether the durable index has advanced.</summary>
     public bool TryRaiseStored(LogIndex upTo)
     {
-        upTo = Writes?.LimitToUnchanged(upTo) ?? upTo;
+        upTo = Writes?.CapDurableIndex(upTo) ?? upTo;
         if (upTo <= _stored)
             return false;
         _stored = upTo;

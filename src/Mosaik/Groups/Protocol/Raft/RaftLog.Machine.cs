@@ -22,7 +22,7 @@ internal sealed partial class RaftLog
     {
         // Unloading is safe only if the snapshot extends beyond the local log. This member then lacks a committed entry and cannot be
         // elected, so its state is not needed.
-        if (IsUnloaded || !_settings.IsMajority || snapshot <= Last.Index || _settings.LacksRoom?.Invoke(bytes) != true)
+        if (IsUnloaded || !_settings.IsMajority || snapshot <= Last.Index || _settings.IsTooFullForSnapshot?.Invoke(bytes) != true)
             return;
         IsUnloaded = _machine.LargeState?.TryUnload() == true;
         if (IsUnloaded)
@@ -38,7 +38,7 @@ internal sealed partial class RaftLog
         if (index <= Committed.Index.Value)
             return;
         ApplyUpTo(index, isReplay: false, progress);
-        _committed();
+        _onCommitted();
     }
 
     /// <summary>Whether a command from another member may be appended.</summary>
@@ -56,8 +56,8 @@ internal sealed partial class RaftLog
         return true;
     }
 
-    /// <inheritdoc cref="IRaftMachine.Stamp"/>
-    public ReadOnlySpan<ReadOnlyMemory<byte>> Stamp(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => _machine.Stamp(commands);
+    /// <inheritdoc cref="IRaftMachine.AddTimestamps"/>
+    public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => _machine.AddTimestamps(commands);
 
     /// <summary>Answers a local query.</summary>
     public void Answer(object token, ReadOnlyMemory<byte> query)

@@ -17,7 +17,7 @@ internal sealed partial class RaftLog
     private readonly BootstrapHistory _history;
     private readonly StepContext _step;
     private readonly bool _keepsHistory;
-    private readonly Action _committed;
+    private readonly Action _onCommitted;
 
     /// <summary>
     /// Creates a log that has not started. <paramref name="keepsHistory"/> means that the log is never compacted, so the state machine can be
@@ -28,7 +28,7 @@ internal sealed partial class RaftLog
         bool keepsHistory, Action committed)
     {
         (_settings, _store, _machine, _pending) = (settings, store, machine, pending);
-        (_history, _step, _keepsHistory, _committed) = (history, step, keepsHistory, committed);
+        (_history, _step, _keepsHistory, _onCommitted) = (history, step, keepsHistory, committed);
     }
 
     /// <summary>Whether the log is usable, has diverged or has terminated the group.</summary>
@@ -204,10 +204,10 @@ internal sealed partial class RaftLog
 
         // "shared" is the leader's upper bound for the last common entry. If the logs diverged within the compacted prefix, use that bound
         // as an estimate, and treat all retained entries as lost.
-        if (shared is { } theirs)
+        if (shared is { } bound)
         {
             var before = _store.Available.Start.Previous;
-            var last = LogDivergence.LastShared(_store, theirs) ?? new LogCursor(theirs.Term, theirs.Index < before ? theirs.Index : before);
+            var last = LogDivergence.LastShared(_store, bound) ?? new LogCursor(bound.Term, bound.Index < before ? bound.Index : before);
             if (last.Index < from.Index)
                 return last;
         }

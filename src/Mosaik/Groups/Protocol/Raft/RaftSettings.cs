@@ -121,13 +121,13 @@ internal sealed record RaftSettings
     /// <summary>
     /// The maximum size in bytes of the entries that a leader retains for members that are catching up. It is derived from the heap limit.
     /// </summary>
-    public long HeapHoldBytes { get; init; } = long.MaxValue;
+    public long HeapRetentionBytes { get; init; } = long.MaxValue;
 
     /// <summary>
     /// Given the memory used so far by an incoming snapshot, returns whether the old state must be discarded to free memory. If null, the
     /// state is never discarded.
     /// </summary>
-    public Func<long, bool>? LacksRoom { get; init; }
+    public Func<long, bool>? IsTooFullForSnapshot { get; init; }
 
     /// <summary>The number of entries per request when catching up by log replay.</summary>
     public int ReplayBatchSize { get; init; } = 2000;

@@ -67,21 +67,21 @@ internal static class ReadinessRule
 
         // A killed member stays in the discovery catalog for minutes. This node stops waiting for such a member only if it is connected to
         // a quorum.
-        var waited = node.TimeToJoin(group.Age);
-        var hasHeardMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasQuorum && waited >= StallTimeout : waited >= GracePeriod);
+        var waited = node.TimeSpentJoining(group.Age);
+        var hasWaitedForMembers = wasAwaiting || (group.HasUnreachedMembers ? node.HasQuorum && waited >= StallTimeout : waited >= GracePeriod);
 
         // Detect a group that the other voters have closed. This happens when the application is rolled back to a version that uses a group
         // which the newer version no longer opens. The voters can be temporarily absent while the rollout restarts them. An election can
         // also fail because the voter set on this node's disk is outdated.
         var isClosed = group.IsClosedOnPeer || (group.AbsentVotersAreRunning && node.HasQuorum) || (wasClosed && lacksVoters);
-        if (isClosed && hasHeardMembers && (lacksVoters || group.LeaderlessFor >= GracePeriod))
+        if (isClosed && hasWaitedForMembers && (lacksVoters || group.LeaderlessFor >= GracePeriod))
             return Closed;
 
         // Replicas that were ready while waiting for the group stay ready during its election. Otherwise all replicas would become unready
         // together.
         if (!lacksVoters)
             return !wasAwaiting || group.BootstrappingFor >= StallTimeout ? null : wasClosed ? Reopening : Bootstrapping;
-        return group.IsNew && hasHeardMembers && (wasAwaiting || node.HasFoundAll(group.Age))
+        return group.IsNew && hasWaitedForMembers && (wasAwaiting || node.HasFoundAllReplicas(group.Age))
             ? new(ComponentState.AwaitingReplicas, $"has not been bootstrapped: {voters.Present} of the {voters.Needed} replicas that it needs have opened it. {Consequence}")
             : null;
     }

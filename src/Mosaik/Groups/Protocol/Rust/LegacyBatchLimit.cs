@@ -14,7 +14,7 @@ internal sealed class LegacyBatchLimit(long responseBytes)
 {
     internal const int First = 16;
 
-    private readonly Dictionary<PeerId, int> _open = [];
+    private readonly Dictionary<PeerId, int> _pendingRequests = [];
     private int _next = First;
     private int _max = int.MaxValue / 2;
 
@@ -24,11 +24,11 @@ internal sealed class LegacyBatchLimit(long responseBytes)
     /// <summary>Resets the limit for a new catch-up, whose entries may be larger than the previous entries.</summary>
     public void Begin() => _next = First;
 
-    public void OnRequest(PeerId member, ulong count) => _open[member] = (int)Math.Min(count, int.MaxValue);
+    public void OnRequest(PeerId member, ulong count) => _pendingRequests[member] = (int)Math.Min(count, int.MaxValue);
 
     public void OnResponse(PeerId member, int count, long bytes)
     {
-        _open.Remove(member);
+        _pendingRequests.Remove(member);
         if (count == 0)
             return;
         var fitting = Math.Clamp(responseBytes * count / Math.Max(bytes, 1), 1, int.MaxValue / 2);
@@ -37,7 +37,7 @@ internal sealed class LegacyBatchLimit(long responseBytes)
 
     public void OnBondDown(PeerId member)
     {
-        if (_open.Remove(member, out var count))
+        if (_pendingRequests.Remove(member, out var count))
             _max = Math.Max(1, Math.Min(_max, count) / 2);
     }
 

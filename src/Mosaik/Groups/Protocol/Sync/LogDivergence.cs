@@ -7,7 +7,7 @@ internal static class LogDivergence
     /// Returns an upper bound for the last entry that the leader's log shares with a member's committed log, or null if the logs are not
     /// known to diverge.
     /// </summary>
-    public static LogCursor? Before(ISyncHost leader, LogCursor committed) =>
+    public static LogCursor? FindDivergence(ISyncHost leader, LogCursor committed) =>
         !leader.Settings.IsMajority && committed.Index >= leader.Log.Available.Start
             && LastShared(leader.Log, committed) is { } shared && shared != committed
             ? shared

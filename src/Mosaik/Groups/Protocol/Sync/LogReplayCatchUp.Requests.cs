@@ -11,7 +11,7 @@ internal sealed partial class LogReplayCatchUp
             return;
         if (_probe > 0)
         {
-            if (_ranges.Count == 0 && MayAskLeader)
+            if (_ranges.Count == 0 && CanRequestFromLeader)
                 SendRequest(Leader.Peer, _probe, _probe + 1);
             return;
         }
@@ -34,7 +34,7 @@ internal sealed partial class LogReplayCatchUp
     private ulong FirstRequested(ulong start) =>
         _probe == 0 && start > 1 && start != _comparedAt && Host.Settings.ReplayBatchSize > 1 ? start - 1 : start;
 
-    private bool MayAskLeader => Host.Now >= _leaderBackoffUntil && _ranges.OpenOf(Leader.Peer) < LeaderRequests;
+    private bool CanRequestFromLeader => Host.Now >= _leaderBackoffUntil && _ranges.InFlightTo(Leader.Peer) < LeaderRequests;
 
     /// <summary>
     /// Chooses the member to fetch a range from, preferring an idle follower. The leader is used if the range will be compared with
@@ -50,7 +50,7 @@ internal sealed partial class LogReplayCatchUp
                 var canServe = !_distrusted.Contains(peer) && offer.Start.Value + 1 < start && offer.End.Value >= start;
                 if (!canServe || Host.Now < _ranges.SourceOf(peer).BackoffUntil || !Host.Bonds.Contains(peer))
                     continue;
-                if (_ranges.OpenOf(peer) > 0)
+                if (_ranges.InFlightTo(peer) > 0)
                 {
                     isAnyBusy = true;
                     continue;
@@ -61,7 +61,7 @@ internal sealed partial class LogReplayCatchUp
             }
         }
 
-        return !isAnyBusy && MayAskLeader ? Leader.Peer : null;
+        return !isAnyBusy && CanRequestFromLeader ? Leader.Peer : null;
     }
 
     private bool IsLegacy(PeerId peer) => Host.Bonds.Find(peer) is { IsExtended: false };
@@ -69,18 +69,18 @@ internal sealed partial class LogReplayCatchUp
     private void SendRequest(PeerId source, ulong start, ulong end)
     {
         _ranges.AddRequest(source, start, end, Host.Now);
-        var asked = LogRange.Of(FirstRequested(start), end - 1);
+        var requested = LogRange.Of(FirstRequested(start), end - 1);
         if (IsLegacy(source))
-            Host.LegacyBatchLimit.OnRequest(source, asked.Count);
-        Host.Send(source, ReplayMessage.FetchRequestFrame(asked));
+            Host.LegacyBatchLimit.OnRequest(source, requested.Count);
+        Host.Send(source, ReplayMessage.FetchRequestFrame(requested));
     }
 
     // The leader gets no backoff, because no other source can replace it.
     private void ExpireRequests(TimeSpan now)
     {
-        foreach (var source in _ranges.LateSources(now))
+        foreach (var source in _ranges.TimedOutSources(now))
         {
-            _ranges.DropLate(source, now);
+            _ranges.DropTimedOut(source, now);
             if (source != Leader.Peer)
                 _ranges.SourceOf(source).Fail(now);
         }

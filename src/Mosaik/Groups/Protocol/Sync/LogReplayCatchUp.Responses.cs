@@ -13,7 +13,7 @@ internal sealed partial class LogReplayCatchUp
             return false;
 
         // Because of the overlap, two requests can start at the same index. Choose a request whose range contains the whole response.
-        var range = _ranges.FindOpen(
+        var range = _ranges.FindInFlight(
             sender.Peer, p => FirstRequested(p.Start) == response.Range.Start.Value && response.Range.End.Value < p.End);
         if (!sender.IsExtended)
             Host.LegacyBatchLimit.OnResponse(sender.Peer, response.Entries.Count, response.Entries.Size);
@@ -64,7 +64,7 @@ internal sealed partial class LogReplayCatchUp
 
     private void OnEmptyResponse(BondView sender)
     {
-        if (_ranges.DropOpen(sender.Peer) > 0)
+        if (_ranges.DropInFlight(sender.Peer) > 0)
             BackOff(sender);
     }
 
@@ -84,14 +84,14 @@ internal sealed partial class LogReplayCatchUp
             if (MatchesLocal(range.Start - 1, entry))
                 _comparedAt = range.Start;
             else
-                _ = Refuse(range.Source);
+                _ = HandleMismatch(range.Source);
         }
     }
 
     private void BackOff(BondView sender)
     {
         if (sender.Peer == Leader.Peer)
-            _leaderBackoffUntil = Host.Now + AskInterval;
+            _leaderBackoffUntil = Host.Now + RetryInterval;
         else
             _offers.Remove(sender.Peer);
     }

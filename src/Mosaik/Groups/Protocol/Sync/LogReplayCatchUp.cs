@@ -19,7 +19,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 {
     private const int MaxRanges = 16;
     private const int LeaderRequests = 2;
-    private static readonly TimeSpan AskInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(60);
 
     private readonly RangeFetcher<EntryBlock> _ranges;
@@ -34,22 +34,22 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     private ulong _probe;
     private ulong _compareEnd;
     private ulong _comparedAt;
-    private bool _byBytes;
+    private bool _comparesBytes;
     private bool _leaderOnly;
-    private TimeSpan _nextAsk;
+    private TimeSpan _nextAvailabilityRequest;
     private TimeSpan _leaderBackoffUntil;
 
     public LogReplayCatchUp(ICatchUpHost host, BondView leader, in AppendEntries first)
         : base(host, leader, first, host.Settings.MaxBufferedBytes)
     {
         _ranges = new RangeFetcher<EntryBlock>(new FetchLimits(host.Settings.ReplayFetchTimeout, MaxBackoff, 1, host.Settings.ReplayBatchSize));
-        _nextAsk = host.Now;
+        _nextAvailabilityRequest = host.Now;
         _leaderOnly = host.IsMixed;
         host.LegacyBatchLimit.Begin();
         Restart();
     }
 
-    public override TimeSpan NextDeadline => _ranges.NextDeadline(Host.Now) is var due && due < _nextAsk ? due : _nextAsk;
+    public override TimeSpan NextDeadline => _ranges.NextDeadline(Host.Now) is var due && due < _nextAvailabilityRequest ? due : _nextAvailabilityRequest;
 
     private ulong Target => Buffered.Target.Index.Value;
 
@@ -74,10 +74,10 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         if (IsDone)
             return;
         ExpireRequests(now);
-        if (now >= _nextAsk)
+        if (now >= _nextAvailabilityRequest)
         {
-            _nextAsk = now + AskInterval;
-            if (_ranges.OpenCount == 0)
+            _nextAvailabilityRequest = now + RetryInterval;
+            if (_ranges.InFlightCount == 0)
                 Host.Broadcast(ReplayMessage.AvailabilityRequestFrame());
         }
 
@@ -108,11 +108,11 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     private void Restart()
     {
         var last = Host.Log.Last.Index;
-        _byBytes = NeedsByteComparison;
+        _comparesBytes = NeedsByteComparison;
         _compareEnd = last.Value;
         var lowest = Math.Min(Math.Min(Host.Committed.Index.Value, Target), last.Value);
         _comparedAt = 0;
-        _probe = _byBytes || lowest <= 1 ? 0 : lowest;
+        _probe = _comparesBytes || lowest <= 1 ? 0 : lowest;
         _ranges.Begin(1, Target + 1);
     }
 
@@ -124,7 +124,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     {
         if (!Host.Log.TryGet(new LogIndex(index), out var own) || own.Term != entry.Term)
             return false;
-        var compares = Host.Settings.VerifyEntryBytes || (_byBytes && entry.Term == Term.One);
+        var compares = Host.Settings.VerifyEntryBytes || (_comparesBytes && entry.Term == Term.One);
         return !compares || own.Bytes.Span.SequenceEqual(entry.Bytes.Span);
     }
 
@@ -150,7 +150,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
             if (index < range.Start)
             {
                 if (!MatchesLocal(index++, entry))
-                    return Refuse(range.Source);
+                    return HandleMismatch(range.Source);
                 continue;
             }
 
@@ -160,12 +160,12 @@ internal sealed partial class LogReplayCatchUp : CatchUp
                     return false;
 
                 // The remaining prefix was compared byte by byte, so it belongs to the leader's bootstrap.
-                if (_byBytes && index > 1)
+                if (_comparesBytes && index > 1)
                     Host.AdoptBootstrap(Leader, LeaderLineage);
                 if (!Host.TryAppend(entry))
                 {
                     isValid = range.Source != Leader.Peer;
-                    return Refuse(range.Source);
+                    return HandleMismatch(range.Source);
                 }
             }
 
@@ -183,7 +183,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
 
     // Handles a mismatch. If the leader sent the entry, the local log is wrong and the catch-up restarts. Otherwise the sender's log is
     // wrong.
-    private bool Refuse(PeerId source)
+    private bool HandleMismatch(PeerId source)
     {
         if (source == Leader.Peer)
         {
@@ -199,7 +199,7 @@ internal sealed partial class LogReplayCatchUp : CatchUp
     }
 
     // Returns the index up to which the local entries after the target match the leader's buffered entries.
-    private ulong LastOfLeader()
+    private ulong LastMatchingIndex()
     {
         var last = Target;
         foreach (var message in Buffered.Messages)
@@ -222,13 +222,13 @@ internal sealed partial class LogReplayCatchUp : CatchUp
         if (Host.Log.TermAt(Buffered.Target.Index) != Buffered.Target.Term)
         {
             _leaderOnly = true;
-            _leaderBackoffUntil = Host.Now + AskInterval;
+            _leaderBackoffUntil = Host.Now + RetryInterval;
             Restart();
             return true;
         }
 
-        var common = _byBytes ? LastOfLeader() : 0;
-        if (_byBytes && Host.Log.Last.Index.Value > common && !TruncateFrom(common + 1))
+        var common = _comparesBytes ? LastMatchingIndex() : 0;
+        if (_comparesBytes && Host.Log.Last.Index.Value > common && !TruncateFrom(common + 1))
             return true;
         if (NeedsByteComparison)
             Host.AdoptBootstrap(Leader, LeaderLineage);

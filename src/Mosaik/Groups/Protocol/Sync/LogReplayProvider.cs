@@ -15,7 +15,7 @@ internal sealed class LogReplayProvider : SyncProvider
 {
     private readonly ISyncHost _host;
     private readonly LegacyReplayServer _legacy;
-    private readonly List<LogEntry> _answer = [];
+    private readonly List<LogEntry> _responseEntries = [];
 
     public LogReplayProvider(ISyncHost host)
     {
@@ -66,12 +66,12 @@ internal sealed class LogReplayProvider : SyncProvider
 
     public override void Advance(TimeSpan now) => _legacy.Advance(now);
 
-    private void Serve(BondView sender, LogRange asked)
+    private void Serve(BondView sender, LogRange requested)
     {
         var served = Served;
-        var index = Math.Max(asked.Start.Value, served.Start.Value + 1);
-        var end = Math.Min(asked.End.Value, served.End.Value);
-        var entries = _answer;
+        var index = Math.Max(requested.Start.Value, served.Start.Value + 1);
+        var end = Math.Min(requested.End.Value, served.End.Value);
+        var entries = _responseEntries;
         var start = index;
         long bytes = 0;
         while (index <= end && entries.Count < _host.Settings.ReplayBatchSize

@@ -34,7 +34,7 @@ internal sealed class StateCatchUp : CatchUp
     private ulong _next;
     private ulong _transfer;
     private int _inFlight;
-    private int _largest;
+    private int _largestPiece;
     private PeerId _source;
     private StateMessage.Offer? _offer;
     private IStateFetch? _fetch;
@@ -56,17 +56,17 @@ internal sealed class StateCatchUp : CatchUp
         BackingOff,
         Comparing,
         Fetching,
-        Asking,
+        RequestingSnapshot,
         Confirming,
         Receiving,
-        Awaiting,
+        AwaitingCustomFetch,
     }
 
     public override TimeSpan NextDeadline => IsDone ? TimeSpan.MaxValue : _deadline;
 
     public override void BondDown(BondView bond)
     {
-        if (bond.Peer == _source && _phase is Phase.Asking or Phase.Confirming or Phase.Receiving)
+        if (bond.Peer == _source && _phase is Phase.RequestingSnapshot or Phase.Confirming or Phase.Receiving)
             Compare();
     }
 
@@ -74,9 +74,9 @@ internal sealed class StateCatchUp : CatchUp
     {
         if (IsDone || now < _deadline)
             return;
-        if (_phase == Phase.Awaiting && TryAwait(now))
+        if (_phase == Phase.AwaitingCustomFetch && TryPollCustomFetch(now))
             return;
-        if (_phase is Phase.Asking or Phase.Receiving or Phase.Awaiting)
+        if (_phase is Phase.RequestingSnapshot or Phase.Receiving or Phase.AwaitingCustomFetch)
             _refused.Add(_source);
         Compare();
     }
@@ -90,7 +90,7 @@ internal sealed class StateCatchUp : CatchUp
             case StateMessage.Compared compared when sender.Peer == Leader.Peer:
                 OnCompared(compared);
                 break;
-            case StateMessage.Offer offer when IsOfTransfer(sender, offer.Id) && _phase == Phase.Asking:
+            case StateMessage.Offer offer when BelongsToTransfer(sender, offer.Id) && _phase == Phase.RequestingSnapshot:
                 // With Safety.Majority, the commit index must never decrease.
                 if (Host.Settings.IsMajority && offer.Cursor.Index < Host.Committed.Index)
                 {
@@ -102,10 +102,10 @@ internal sealed class StateCatchUp : CatchUp
                 _offer = offer;
                 SendRequest(Phase.Confirming, Leader.Peer, new StateMessage.Compare(offer.Cursor, offer.Lineage));
                 break;
-            case StateMessage.Piece piece when IsOfTransfer(sender, piece.Id) && _phase == Phase.Receiving:
+            case StateMessage.Piece piece when BelongsToTransfer(sender, piece.Id) && _phase == Phase.Receiving:
                 OnPiece(piece);
                 break;
-            case StateMessage.Unavailable refusal when IsOfTransfer(sender, refusal.Id):
+            case StateMessage.Unavailable refusal when BelongsToTransfer(sender, refusal.Id):
                 _refused.Add(_source);
                 Compare();
                 break;
@@ -116,8 +116,8 @@ internal sealed class StateCatchUp : CatchUp
         return !_isMalformed;
     }
 
-    private bool IsOfTransfer(BondView sender, ulong id) =>
-        _phase is Phase.Asking or Phase.Confirming or Phase.Receiving && sender.Peer == _source && id == _transfer;
+    private bool BelongsToTransfer(BondView sender, ulong id) =>
+        _phase is Phase.RequestingSnapshot or Phase.Confirming or Phase.Receiving && sender.Peer == _source && id == _transfer;
 
     private void Compare()
     {
@@ -147,8 +147,8 @@ internal sealed class StateCatchUp : CatchUp
                 return;
             }
 
-            (_inFlight, _largest, SnapshotBytes) = (0, 0, 0);
-            AskForPieces();
+            (_inFlight, _largestPiece, SnapshotBytes) = (0, 0, 0);
+            RequestPieces();
         }
     }
 
@@ -172,7 +172,7 @@ internal sealed class StateCatchUp : CatchUp
 
         _source = source ?? Leader.Peer;
         _transfer = Host.Random.NextUInt64();
-        SendRequest(Phase.Asking, _source, new StateMessage.Request(_transfer));
+        SendRequest(Phase.RequestingSnapshot, _source, new StateMessage.Request(_transfer));
     }
 
     private void OnPiece(StateMessage.Piece piece)
@@ -183,19 +183,19 @@ internal sealed class StateCatchUp : CatchUp
             SnapshotBytes += (ulong)piece.Bytes.Length;
             Host.MakeRoomFor(_offer!.Cursor.Index, (long)SnapshotBytes.GetValueOrDefault()); // _offer is set in this phase
             _inFlight--;
-            _largest = Math.Max(_largest, piece.Bytes.Length);
-            AskForPieces();
+            _largestPiece = Math.Max(_largestPiece, piece.Bytes.Length);
+            RequestPieces();
             return;
         }
 
         if (_store is IFetchingStore fetching)
-            (_fetch, _phase, _deadline) = (fetching.Fetch(_source, [.. _pieces]), Phase.Awaiting, Host.Now + PollInterval);
+            (_fetch, _phase, _deadline) = (fetching.Fetch(_source, [.. _pieces]), Phase.AwaitingCustomFetch, Host.Now + PollInterval);
         else
             Load(_pieces);
     }
 
     /// <summary>Polls the state machine's own transfer. Returns false if it has failed.</summary>
-    private bool TryAwait(TimeSpan now)
+    private bool TryPollCustomFetch(TimeSpan now)
     {
         var progress = _fetch!.Poll(out var pieces); // _fetch is set in this phase
         if (progress == FetchProgress.Done)
@@ -226,10 +226,10 @@ internal sealed class StateCatchUp : CatchUp
     /// <summary>
     /// Requests more pieces. Requests are pipelined in a growing window, so that small pieces do not cost one round trip each.
     /// </summary>
-    private void AskForPieces()
+    private void RequestPieces()
     {
         (_phase, _deadline) = (Phase.Receiving, Host.Now + ResponseTimeout);
-        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_largest, 1), MinInFlight, MaxInFlight);
+        var window = Math.Clamp(MaxBytesInFlight / Math.Max(_largestPiece, 1), MinInFlight, MaxInFlight);
         for (var i = 0; i < MinInFlight && _inFlight < window; i++, _inFlight++)
             Host.Send(_source, new StateMessage.Next(_transfer).ToFrame());
     }

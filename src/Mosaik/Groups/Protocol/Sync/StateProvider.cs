@@ -84,7 +84,7 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
 
         // Send the divergence point first. The member could not otherwise tell that it loses committed entries, because the snapshot may
         // have a higher index.
-        if (!isServed && LogDivergence.Before(host, compare.Cursor) is { } shared)
+        if (!isServed && LogDivergence.FindDivergence(host, compare.Cursor) is { } shared)
             Send(sender, new StateMessage.Compared(shared, IsSame: true));
         Send(sender, new StateMessage.Compared(compare.Cursor, isServed));
     }

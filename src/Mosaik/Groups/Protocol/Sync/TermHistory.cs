@@ -112,7 +112,7 @@ internal sealed class TermHistory
     /// <summary>
     /// Infers another log's history from one of its entries. If this history contains the entry's term, both logs share all earlier terms.
     /// </summary>
-    public TermHistory Towards(LogCursor entry)
+    public TermHistory InferFrom(LogCursor entry)
     {
         var at = _ends.FindLastIndex(e => e.Term == entry.Term);
         return at > 0 && _ends[at - 1].Index < entry.Index ? new([.. _ends[..at], entry]) : Since(entry);

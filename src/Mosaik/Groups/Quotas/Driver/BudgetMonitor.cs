@@ -56,7 +56,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         {
             while (true)
             {
-                var mustPoll = Review();
+                var mustPoll = CheckUsage();
                 await pause.WaitAsync(Pause, stop).ConfigureAwait(false);
                 await _signal.WaitAsync(mustPoll ? PollInterval : Timeout.InfiniteTimeSpan, stop).ConfigureAwait(false);
             }
@@ -71,7 +71,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
     /// Measures and reports the usage. Returns true if the monitor must keep polling, because the node is short of space and space may be
     /// freed without any change to the node's data.
     /// </summary>
-    private bool Review()
+    private bool CheckUsage()
     {
         try
         {

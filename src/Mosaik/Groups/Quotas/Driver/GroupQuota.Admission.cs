@@ -42,33 +42,33 @@ internal sealed partial class GroupQuota
     /// </summary>
     /// <exception cref="QuotaExceededException">The write would exceed a quota.</exception>
     public long Reserve<TState>(long bytes, TState state, Func<TState, long>? growthOf) =>
-        TryReserve(bytes) || (growthOf is not null && TryReserve(bytes = Math.Max(0, growthOf(state)))) ? bytes : throw Refuse(bytes);
+        TryReserve(bytes) || (growthOf is not null && TryReserve(bytes = Math.Max(0, growthOf(state)))) ? bytes : throw ReportQuotaExceeded(bytes);
 
     /// <summary>
     /// Verifies that the group's state can grow to <paramref name="stateBytes"/> in total. Used before a bulk copy that must not fail
     /// halfway.
     /// </summary>
     /// <exception cref="QuotaExceededException">A state of that size would exceed a quota.</exception>
-    public void RequireRoomFor(long stateBytes) => Release(Reserve(Math.Max(0, stateBytes - Size.Memory), this, growthOf: null));
+    public void RequireCapacityFor(long stateBytes) => Release(Reserve(Math.Max(0, stateBytes - Size.Memory), this, growthOf: null));
 
     private bool TryReserve(long bytes)
     {
         var inFlight = Budget.AddInFlight(bytes);
-        if (bytes == 0 || bytes + (inFlight * Math.Min(_members.Length + 1, MaxShares)) <= FindSmallest().Room)
+        if (bytes == 0 || bytes + (inFlight * Math.Min(_members.Length + 1, MaxShares)) <= FindTightestQuota().Room)
             return true;
         Release(bytes);
         return false;
     }
 
-    private (long Room, MemberUsage? Member, bool IsDisk) FindSmallest()
+    private (long Room, MemberUsage? Member, bool IsDisk) FindTightestQuota()
     {
-        var smallest = RoomOn(null, Budget.Memory, Budget.Disk, 0);
+        var smallest = FreeCapacityOn(null, Budget.Memory, Budget.Disk, 0);
         foreach (var member in _members)
         {
             // The member's report may be outdated. The member applies the same writes as this node, so assume that its state has since
             // grown to the size of the local state.
             if (member is { MayVote: true, Report: { } report }
-                && RoomOn(member, report.Memory, report.Disk, Math.Max(0, (Volatile.Read(ref _state) - member.Size?.Memory) ?? 0)) is var other
+                && FreeCapacityOn(member, report.Memory, report.Disk, Math.Max(0, (Volatile.Read(ref _state) - member.Size?.Memory) ?? 0)) is var other
                 && other.Room < smallest.Room)
                 smallest = other;
         }
@@ -76,12 +76,12 @@ internal sealed partial class GroupQuota
         return smallest;
     }
 
-    private (long Room, MemberUsage? Member, bool IsDisk) RoomOn(MemberUsage? member, Usage memory, Usage disk, long growth) =>
+    private (long Room, MemberUsage? Member, bool IsDisk) FreeCapacityOn(MemberUsage? member, Usage memory, Usage disk, long growth) =>
         IsStored && disk.Room / QuotaRules.DiskCopies is var room && room < memory.Room ? (room - growth, member, true) : (memory.Room - growth, member, false);
 
-    private QuotaExceededException Refuse(long bytes)
+    private QuotaExceededException ReportQuotaExceeded(long bytes)
     {
-        var (room, member, isDisk) = FindSmallest();
+        var (room, member, isDisk) = FindTightestQuota();
         var report = member?.Report ?? Budget.Report([]);
         var (resource, usage, fix) = isDisk ? ("disk", report.Disk, UsageReport.DiskFix) : ("memory", report.Memory, report.MemoryFix);
         usage = usage with { Used = usage.Limit - (room * (isDisk ? QuotaRules.DiskCopies : 1)) };
@@ -89,7 +89,7 @@ internal sealed partial class GroupQuota
         var error = new QuotaExceededException(
             $"A write of {Usage.TextOf(bytes)} to {context.GroupId:N} was refused, because {(bytes <= room ? "with the writes in flight it could" : "it would")} "
             + $"exceed the {resource} quota of {node} ({usage} in use). Reads and removals continue. {fix}");
-        context.Metrics.Refused();
+        context.Metrics.QuotaExceeded();
         Budget.Changed?.Invoke(); // request a new measurement, because the last one may be outdated
         if (context.LogLimiter.TryPass(nameof(QuotasLog.Refused), out _))
             QuotasLog.Refused(context.Logger, error.Message);

@@ -22,7 +22,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     private volatile MemberUsage[] _members = [];
     private volatile GroupSuspension? _tooSmall;
     private volatile bool _isLoading = true;
-    private MemberUsage? _source;
+    private MemberUsage? _sizeSource;
     private PeerId? _leader;
     private bool _isOnline, _isLearner, _isUnloaded;
 
@@ -46,7 +46,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         (_leader, _isUnloaded) = (core.Leader, core.IsUnloaded);
         var state = (machine?.StateBytes ?? 0) + (isCompacted ? 0 : logBytes);
         if (state != _state)
-            context.Metrics.State(state);
+            context.Metrics.RecordStateSize(state);
 
         // A group that uses no quorum cannot trim its retained log to free memory, because the log is needed to merge data after a
         // partition.
@@ -71,7 +71,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     public GroupSuspension? CheckCapacity(ReadOnlySpan<BondConnection> bonds)
     {
         Refresh(bonds);
-        var size = _source?.Size ?? default;
+        var size = _sizeSource?.Size ?? default;
         var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_state, size.Memory);
 
         // Writers do not obey the quota of a learner, so a learner also stops when the group outgrows it.
@@ -108,11 +108,11 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         // Only the leader is believed, because a stale member may still hold data that was removed. A suspended replica has no bonds, so it
         // follows that member in the catalog.
         if (_tooSmall is null)
-            _source = FindLeader();
-        else if (_source is null || !context.Discovery.Driver.State.Signed.TryGetValue(_source.Entry.Id, out var entry))
-            _source = null;
-        else if (entry.Version.IsNewerThan(_source.Entry.Version))
-            _source = MemberUsage.Of(entry, context.GroupId);
+            _sizeSource = FindLeader();
+        else if (_sizeSource is null || !context.Discovery.Driver.State.Signed.TryGetValue(_sizeSource.Entry.Id, out var entry))
+            _sizeSource = null;
+        else if (entry.Version.IsNewerThan(_sizeSource.Entry.Version))
+            _sizeSource = MemberUsage.Of(entry, context.GroupId);
     }
 
     private MemberUsage? FindLeader()

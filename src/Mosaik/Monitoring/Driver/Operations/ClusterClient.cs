@@ -23,10 +23,10 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Requests a report for each quorum-based group on a node.</summary>
-    public async Task<List<MemberReport>> SurveyAsync(EndpointAddress peer, CancellationToken cancellationToken)
+    public async Task<List<MemberReport>> ListGroupsAsync(EndpointAddress peer, CancellationToken cancellationToken)
     {
         List<MemberReport> reports = [];
-        await SendAsync(peer, ClusterOperation.Survey, null, [], Accept, cancellationToken).ConfigureAwait(false);
+        await SendAsync(peer, ClusterOperation.ListGroups, null, [], Accept, cancellationToken).ConfigureAwait(false);
         return reports;
 
         bool Accept(ClusterReply reply)
@@ -46,13 +46,13 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     /// Resolves a split brain by keeping one history and discarding the others. The request is sent to every member that holds the kept
     /// history. It succeeds if at least one member accepts, because that member propagates the decision.
     /// </summary>
-    public async Task<string?> KeepAsync(ConflictPlan conflict, ConflictSide kept, CancellationToken cancellationToken)
+    public async Task<string?> KeepHistoryAsync(ConflictPlan conflict, ConflictSide kept, CancellationToken cancellationToken)
     {
         var refusal = "no member of that history is running";
         foreach (var member in kept.Members)
         {
-            var answer = await SendAsync(member.Node, ClusterOperation.Keep, member, conflict.RivalsOf(kept), static _ => false, cancellationToken).ConfigureAwait(false);
-            refusal = refusal is null ? null : answer;
+            var result = await SendAsync(member.Node, ClusterOperation.Keep, member, conflict.HistoriesToDiscard(kept), static _ => false, cancellationToken).ConfigureAwait(false);
+            refusal = refusal is null ? null : result;
         }
 
         return refusal;
@@ -77,14 +77,14 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     }
 
     private async Task<string?> SendAsync(
-        EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] rivals, Func<ClusterReply, bool> accept, CancellationToken cancellationToken)
+        EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> accept, CancellationToken cancellationToken)
     {
         var link = await Deadline.RunAsync(
             node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
             token => node.OpenLinkAsync(WireProtocol.Cluster, peer, node.Termination, token), cancellationToken).ConfigureAwait(false);
         await using var closing = link.ConfigureAwait(false);
         var proof = member is not null && keyOf(member) is { } key ? BondProof.Of(key, BondSecrets.Export(link, member.Group), node.Id) : default;
-        var request = new ClusterRequest(node.NetworkId, operation, member?.Group ?? default, member?.HistoryId ?? default, proof, rivals);
+        var request = new ClusterRequest(node.NetworkId, operation, member?.Group ?? default, member?.HistoryId ?? default, proof, historiesToDiscard);
         await link.SendRawAsync(request.Encode(), cancellationToken).ConfigureAwait(false);
         while (true)
         {

@@ -29,11 +29,11 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
     /// <inheritdoc/>
     public async ValueTask ServeAsync(InboundConnection inbound, CancellationToken termination)
     {
-        using var first = inbound.StartDeadline(termination);
-        var link = await inbound.AcceptLinkAsync(first, termination).ConfigureAwait(false);
+        using var requestDeadline = inbound.StartDeadline(termination);
+        var link = await inbound.AcceptLinkAsync(requestDeadline, termination).ConfigureAwait(false);
         await using var closing = link.ConfigureAwait(false);
         link.Receiver.MaxPayload = ClusterRequest.MaxBytes;
-        var request = ClusterRequest.Decode((await link.ReceiveAsync(first).ConfigureAwait(false)).Span)
+        var request = ClusterRequest.Decode((await link.ReceiveAsync(requestDeadline).ConfigureAwait(false)).Span)
             ?? throw link.Receiver.AbortUndecodable(new DecodeError("invalid cluster request", 0));
         if (request.Network != groups.Context.NetworkId)
         {
@@ -64,7 +64,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
             return "the group admits only nodes with a ticket";
         if (group.Context.Key is { IsSecret: true } key && !BondProof.Verify(request.Proof, key, BondSecrets.Export(link, request.Group), link.RemoteId))
             return "the collection secret or group key is missing or wrong";
-        return (group.Status.Current.Core.History?.Id ?? GroupHistory.Unnamed) == request.History ? null : "its history has changed in the meantime";
+        return (group.Status.Current.Core.History?.Id ?? GroupHistory.NoId) == request.ExpectedHistory ? null : "its history has changed in the meantime";
     }
 
     private static IEnumerable<ClusterReply> Export(GroupContext group, ExportedState state)
@@ -93,10 +93,10 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
 
     private async Task<(IEnumerable<ClusterReply> Replies, string? Refusal)> HandleAsync(Link link, ClusterRequest request)
     {
-        if (request.Operation == ClusterOperation.Survey)
+        if (request.Operation == ClusterOperation.ListGroups)
         {
-            return (groups.Drivers.Where(static one => one.Context.RequiresQuorum).OrderBy(static one => one.GroupId)
-                .Select(static one => new ClusterReply.Member(MemberReports.Of(one))), null);
+            return (groups.Drivers.Where(static driver => driver.Context.RequiresQuorum).OrderBy(static driver => driver.GroupId)
+                .Select(static driver => new ClusterReply.Member(MemberReports.Of(driver))), null);
         }
 
         if (groups.Find(request.Group) is not { Context.RequiresQuorum: true } group)
@@ -107,7 +107,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
         return request.Operation switch
         {
             ClusterOperation.Recover => ([], await group.RecoverAsync().ConfigureAwait(false)),
-            ClusterOperation.Keep => ([], await group.KeepHistoryAsync(request.Rivals).ConfigureAwait(false)),
+            ClusterOperation.Keep => ([], await group.KeepHistoryAsync(request.HistoriesToDiscard).ConfigureAwait(false)),
             ClusterOperation.Export when !group.Status.Current.Committed.IsZero && (group.Options.Service as ServiceInstance)?.Export() is { } state =>
                 (Export(group.Context, state), null),
             ClusterOperation.Export => ([], "this node has no copy of such a collection or work queue"),

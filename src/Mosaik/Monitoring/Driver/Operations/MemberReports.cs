@@ -23,17 +23,17 @@ internal static class MemberReports
         {
             Name = group.Statistics.Name ?? "",
             Store = group.Options.KeyName,
-            KeyCheck = context.Key.IsSecret ? MemberReport.CheckOf(context.Key) : default(UniqueId?),
+            KeyFingerprint = context.Key.IsSecret ? MemberReport.FingerprintOf(context.Key) : default(UniqueId?),
             History = status.History,
-            Rival = status.Conflict?.Rival,
+            ConflictingHistory = status.Conflict?.OtherHistoryId,
             Incarnation = context.Incarnation,
             Log = status.Log,
             Committed = status.Committed.Index,
-            Shortfall = Math.Max(0, status.QuorumStatus.Needed - status.QuorumStatus.Present),
-            Unreached = [.. status.Voters.Where(IsUnreached)],
+            QuorumShortfall = Math.Max(0, status.QuorumStatus.Needed - status.QuorumStatus.Present),
+            DisconnectedVoters = [.. status.Voters.Where(IsDisconnected)],
         };
 
-        bool IsUnreached(GroupMember voter) => voter.PeerId != context.LocalId && !group.Bonds.Contains(voter.PeerId);
+        bool IsDisconnected(GroupMember voter) => voter.PeerId != context.LocalId && !group.Bonds.Contains(voter.PeerId);
     }
 
     private static MemberReportFlags If(bool condition, MemberReportFlags flag) => condition ? flag : MemberReportFlags.None;

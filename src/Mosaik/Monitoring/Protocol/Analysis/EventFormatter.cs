@@ -64,7 +64,7 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
 
     private string ExplainElection(EventView item)
     {
-        if (item.Data.Other is not { } before)
+        if (item.Data.OtherPeer is not { } before)
             return "";
         var departure = events.FirstOrDefault(other =>
             other.Data.Peer == before && other.Data.Kind is NodeEventKind.Left or NodeEventKind.Silent && (item.At - other.At).Duration() < ElectionWindow);

@@ -25,39 +25,39 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindKeyMismatches()
     {
-        var refusals = _overview.Faults.Where(fault => fault.Data.IsKeyFault && !(IsCaller(fault) && IsUp(fault.Data.Peer.GetValueOrDefault()))).ToList();
-        var unknown = refusals.FindAll(fault => IsCaller(fault) && !IsNamed(fault) && refusals.TrueForAll(other => IsCaller(other) || other.Data.Target != fault.Data.Target));
+        var refusals = _overview.Faults.Where(fault => fault.Data.IsKeyFault && !(IsInbound(fault) && IsUp(fault.Data.Peer.GetValueOrDefault()))).ToList();
+        var unknown = refusals.FindAll(fault => IsInbound(fault) && !HasKnownName(fault) && refusals.TrueForAll(other => IsInbound(other) || other.Data.Target != fault.Data.Target));
         var persistent = unknown.FindAll(static fault => fault.Data.LastAt - fault.Data.FirstAt >= PersistentClientTime);
-        var members = refusals.Except(unknown).Concat(ShortOfVoters(CountOf(persistent)).Count > 0 ? persistent : []).ToList();
+        var members = refusals.Except(unknown).Concat(GroupsMissingAtMost(CountTargets(persistent)).Count > 0 ? persistent : []).ToList();
         if (members.Count > 0)
             ReportKeyMismatch(members);
         if (persistent.Except(members).ToList() is { Count: > 0 } clients)
         {
             _problems.Add(new Problem(
                 Level.Healthy,
-                $"{LabelsOf(clients)} {Phrases.Plural(CountOf(clients), "keeps", "keep")} connecting with the wrong network key.",
+                $"{LabelsOf(clients)} {Phrases.Plural(CountTargets(clients), "keeps", "keep")} connecting with the wrong network key.",
                 $"{NamesOf(clients.Select(static fault => fault.Node))} refused the connections.",
                 "A client without the network key has no access to the network.",
                 "If it is one of your nodes, correct its Mosaik:Key. Otherwise no action is needed.")
             { Since = clients.Min(static fault => fault.Since) });
         }
 
-        static bool IsCaller(FaultView fault) => fault.Data.Kind == ContactFaultKind.CallerRefused;
+        static bool IsInbound(FaultView fault) => fault.Data.Kind == ContactFaultKind.CallerRefused;
     }
 
     private void ReportKeyMismatch(List<FaultView> refusals)
     {
-        var (others, count, reporters) = (LabelsOf(refusals), CountOf(refusals), refusals.Select(static fault => fault.Node).Distinct().ToList());
+        var (others, count, reporters) = (LabelsOf(refusals), CountTargets(refusals), refusals.Select(static fault => fault.Node).Distinct().ToList());
         var listed = refusals.Select(static fault => fault.Data.Peer).OfType<PeerId>().Where(_nodes.ContainsKey).Distinct().ToList();
         _explainedNodes.UnionWith(_overview.Nodes.Where(node => refusals.Exists(fault => fault.Data.Peer == node.Id || fault.Data.Target == node.Address)).Select(static node => node.Id));
-        var hasNone = refusals.Exists(static fault => fault.Data.Kind == ContactFaultKind.PeerHasNoKey) && !refusals.Exists(static fault => fault.Data.Kind == ContactFaultKind.DifferentKey);
+        var peerHasNoKey = refusals.Exists(static fault => fault.Data.Kind == ContactFaultKind.PeerHasNoKey) && !refusals.Exists(static fault => fault.Data.Kind == ContactFaultKind.DifferentKey);
         var keyless = refusals.Where(static fault => fault.Data.Kind == ContactFaultKind.KeyRequired).Select(static fault => fault.Node).Distinct().ToList();
 
         // If only one node is visible, there is no way to determine which side has the wrong key.
         var isAlone = Running.ToList() is [var only] && reporters.Contains(only);
         var isMutual = listed.Exists(IsUp);
         var summary = keyless.Count > 0 ? $"{NamesOf(keyless)} {Phrases.Plural(keyless.Count, "has", "have")} no network key, but {others} {Phrases.Plural(count, "requires", "require")} one."
-            : hasNone ? $"{others} {Phrases.Plural(count, "has", "have")} no network key."
+            : peerHasNoKey ? $"{others} {Phrases.Plural(count, "has", "have")} no network key."
             : isAlone ? $"{NamesOf(Running)} does not have the same network key as {others}."
             : isMutual ? $"{NamesOf(reporters.Concat(listed).Where(_nodes.ContainsKey))} do not have the same network key."
             : $"{others} {Phrases.Plural(count, "has", "have")} a different network key.";
@@ -72,7 +72,7 @@ internal sealed partial class HealthAnalyzer
                 "Nodes with different network keys cannot work together.",
                 fix)
             { Since = refusals.Min(static fault => fault.Since), Nodes = isAlone ? [.. Running] : [.. _explainedNodes.Order()] },
-            ShortOfVoters(isAlone ? int.MaxValue : count));
+            GroupsMissingAtMost(isAlone ? int.MaxValue : count));
     }
 
     /// <summary>
@@ -82,12 +82,12 @@ internal sealed partial class HealthAnalyzer
     {
         var current = _overview.Faults.Where(static fault => fault.Data.IsIdentityFault)
             .Select(static fault => (fault.Node, At: fault.Data.Target, fault.Since, IsLater: (bool?)(fault.Data.Kind == ContactFaultKind.IdentityTaken)));
-        var earlier =
+        var fromEvents =
             from item in _overview.Events.Where(static item => item.Data.Kind is NodeEventKind.IdentityShared or NodeEventKind.IdentityFree).DistinctBy(static item => item.Data.Peer)
             let node = item.Data.Peer.GetValueOrDefault()
             where item.Data.Kind == NodeEventKind.IdentityShared && HasRunSince(node, item) && _nodes[node].Configuration is null
             select (Node: node, At: item.Data.Text, Since: item.At, IsLater: (bool?)null);
-        foreach (var (node, at, since, isLater) in current.Concat(earlier).DistinctBy(static shared => shared.Node).ToList())
+        foreach (var (node, at, since, isLater) in current.Concat(fromEvents).DistinctBy(static shared => shared.Node).ToList())
         {
             var (name, later) = (_overview.NameOf(node), isLater switch { true => _overview.NameOf(node), false => $"the process at {at}", null => "the process that started later" });
             _explainedNodes.UnionWith(_overview.Nodes.Where(other => other.Address == at).Select(static other => other.Id));
@@ -99,7 +99,7 @@ internal sealed partial class HealthAnalyzer
                     $"The network excludes {later} from all groups.",
                     $"Stop {later}, then start it with an empty data directory or its own Mosaik:Secret. It fetches the data from the other nodes.")
                 { Since = since, Nodes = [node] },
-                [.. ShortOfVoters(1).Union(isLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [])]);
+                [.. GroupsMissingAtMost(1).Union(isLater == true ? UnexplainedGroups.Where(group => group.Leader is null && IsMember(group, node)) : [])]);
         }
     }
 
@@ -148,14 +148,14 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindUnresolvedPeers()
     {
-        var lost = _overview.Faults
+        var unresolvedByNode = _overview.Faults
             .Where(fault => fault.Data.Kind == ContactFaultKind.NameNotResolved && _overview.At - fault.Since >= DnsGracePeriod && _overview.Clusters.Count == 0)
             .GroupBy(static fault => fault.Node)
             .Where(faults => _nodes.GetValueOrDefault(faults.Key)?.Configuration is { } configuration && faults.Count() >= Math.Min(configuration.Seeds, ContactFaults.MaxPerKind))
             .ToList();
-        if (lost.Count == 0)
+        if (unresolvedByNode.Count == 0)
             return;
-        var (faults, nodes, isAlone) = (lost.SelectMany(static faults => faults).ToList(), lost.ConvertAll(static faults => faults.Key), Running.Count() == 1);
+        var (faults, nodes, isAlone) = (unresolvedByNode.SelectMany(static faults => faults).ToList(), unresolvedByNode.ConvertAll(static faults => faults.Key), Running.Count() == 1);
         var (cause, fix) = DescribePeerFaults(faults);
         AddCause(
             new Problem(
@@ -165,7 +165,7 @@ internal sealed partial class HealthAnalyzer
                 isAlone ? $"{NamesOf(nodes)} has found no other node." : "The nodes are connected now, but a node with this setting may not find the others after a restart.",
                 fix)
             { Since = faults.Min(static fault => fault.Since), Nodes = nodes },
-            isAlone ? ShortOfVoters(int.MaxValue) : []);
+            isAlone ? GroupsMissingAtMost(int.MaxValue) : []);
     }
 
     /// <summary>
@@ -223,15 +223,15 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    private static int CountOf(List<FaultView> faults) => faults.DistinctBy(static fault => fault.Data.Target, StringComparer.Ordinal).Count();
+    private static int CountTargets(List<FaultView> faults) => faults.DistinctBy(static fault => fault.Data.Target, StringComparer.Ordinal).Count();
 
     /// <summary>
     /// Whether the peer's display name is known. A rejected node cannot report its name, so a known name proves that the peer was
     /// previously part of the network.
     /// </summary>
-    private bool IsNamed(FaultView fault) => fault.Data.Peer is { } peer && _overview.NameOf(peer) != peer.ToString("S", null);
+    private bool HasKnownName(FaultView fault) => fault.Data.Peer is { } peer && _overview.NameOf(peer) != peer.ToString("S", null);
 
     /// <summary>Formats a list of the peers that the faults refer to. A peer without a known name is shown by its address.</summary>
     private string LabelsOf(List<FaultView> faults) => Phrases.List(faults.GroupBy(static fault => fault.Data.Target, StringComparer.Ordinal)
-        .Select(similar => similar.FirstOrDefault(IsNamed)?.Data.Peer is { } peer ? _overview.NameOf(peer) : similar.Key));
+        .Select(similar => similar.FirstOrDefault(HasKnownName)?.Data.Peer is { } peer ? _overview.NameOf(peer) : similar.Key));
 }

@@ -12,7 +12,7 @@ internal sealed partial class HealthAnalyzer
     /// <summary>
     /// The minimum number of zones needed to survive the loss of any zone. With fewer zones, no placement of the voters achieves that.
     /// </summary>
-    private const int ZonesForSpreading = 3;
+    private const int MinZonesForRedundancy = 3;
 
     private static string DescribeSafety(int voters) => voters == 0 ? "no Replicas setting (Safety.Available)" : $"Replicas={voters}";
 
@@ -23,7 +23,7 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private void FindDefinitionConflicts()
     {
-        var conflicts = Definitions().GroupBy(static definition => definition.Family).SelectMany(static family => ConflictsOf([.. family])).ToList();
+        var conflicts = Definitions().GroupBy(static definition => definition.ConflictKey).SelectMany(static definitions => ConflictsOf([.. definitions])).ToList();
         foreach (var similar in conflicts.GroupBy(conflict => (NamesOf(conflict.Outlier.Nodes), conflict.Difference)))
             ReportConflicts([.. similar.OrderBy(static conflict => conflict.Outlier.Name, Phrases.NaturalOrder)]);
     }
@@ -54,12 +54,12 @@ internal sealed partial class HealthAnalyzer
     /// Finds the conflicts among definitions that share a name. Each definition is compared with the established definition, whose group is
     /// the most likely to hold the data.
     /// </summary>
-    private static IEnumerable<Conflict> ConflictsOf(List<Definition> family)
+    private static IEnumerable<Conflict> ConflictsOf(List<Definition> definitions)
     {
-        var running = family.FindAll(static definition => definition.Group is not null);
+        var running = definitions.FindAll(static definition => definition.Group is not null);
         var established = running.MaxBy(static definition => (definition.Group?.Voters.Count > 0, definition.Group?.Committed > 0, definition.Nodes.Count, definition.Group?.Committed));
         var isDeliberate = running.SelectMany(static definition => definition.Nodes).CountBy(static node => node).Any(static node => node.Value > 1);
-        foreach (var outlier in family.Where(definition => !ReferenceEquals(definition, established)))
+        foreach (var outlier in definitions.Where(definition => !ReferenceEquals(definition, established)))
         {
             var difference = established is null ? Difference.Unknown
                 : outlier.Type != established.Type ? Difference.Type
@@ -148,8 +148,8 @@ internal sealed partial class HealthAnalyzer
             let voters = @group.Members.Where(member => member.Status?.Persistence is not null && @group.Voters.Contains(member.Node)).ToList()
             let diskless = voters.Where(static voter => voter.Status?.Persistence?.Disk is null).Select(static voter => voter.Node).ToList()
             where diskless.Count >= @group.Quorum && diskless.Count < voters.Count
-            group @group by NamesOf(diskless);
-        foreach (var similar in mixed.ToList())
+            select (Group: @group, Nodes: NamesOf(diskless));
+        foreach (var similar in mixed.ToLookup(static entry => entry.Nodes, static entry => entry.Group, StringComparer.Ordinal))
         {
             var groups = similar.ToList();
             _problems.Add(new Problem(
@@ -174,13 +174,13 @@ internal sealed partial class HealthAnalyzer
         foreach (var zone in concentrated.GroupBy(static one => one.Zone, static one => (one.Group, one.Voters), StringComparer.Ordinal).ToList())
         {
             var (groups, (first, voters)) = (zone.Select(static one => one.Group).ToList(), zone.MinBy(static one => one.Group.Name, Phrases.NaturalOrder));
-            var level = zones >= ZonesForSpreading ? Level.Degraded : Level.Healthy;
+            var level = zones >= MinZonesForRedundancy ? Level.Degraded : Level.Healthy;
             _problems.Add(new Problem(
                 level,
                 $"Zone {zone.Key} holds a quorum of the voters of {NamesOf(groups)}.",
                 $"{voters.Count} of the {first.Voters.Count} voters of {first.Name} run in {zone.Key}: {NamesOf(voters)}.",
                 $"If zone {zone.Key} fails, {SentenceAbout(groups, "cannot accept writes.", "cannot accept writes.")}",
-                zones >= ZonesForSpreading
+                zones >= MinZonesForRedundancy
                     ? "Run a member of the group in at least three zones, and check Mosaik:Zone on each. The leader then spreads the voters."
                     : $"The nodes run in {Phrases.Count(zones, "zone")}. To survive the loss of a zone, run replicas in at least three and set Mosaik:Zone on each.")
             { Subjects = Subjects(groups, level) });
@@ -205,7 +205,7 @@ internal sealed partial class HealthAnalyzer
         /// The grouping key: only definitions with the same key can conflict. For a state machine the key includes the type, because the
         /// name is only a label that unrelated groups may share.
         /// </summary>
-        public (StoreId?, string, string) Family => Store is null ? (null, Name, Type) : (Store, "", "");
+        public (StoreId?, string, string) ConflictKey => Store is null ? (null, Name, Type) : (Store, "", "");
     }
 
     private sealed record Conflict(Definition Outlier, Definition? Established, Difference Difference);

@@ -21,26 +21,26 @@ internal sealed partial class HealthAnalyzer
     private static string QuorumLossSummary(List<GroupView> stopped)
     {
         var first = stopped.MinBy(static group => group.Name, Phrases.NaturalOrder) ?? stopped[0];
-        var all = IsMinority(first) ? first.Size : first.Voters.Count;
+        var all = IsVoterSetBelowQuorum(first) ? first.Size : first.Voters.Count;
         var gone = all - first.Present;
         var count = LostQuorumToRestarts(first)
-            ? $"{first.WithoutState} of {all} voters {Phrases.Plural(first.WithoutState, "has restarted without its", "have restarted without their")} state."
+            ? $"{first.VotersWithoutState} of {all} voters {Phrases.Plural(first.VotersWithoutState, "has restarted without its", "have restarted without their")} state."
             : $"{gone} of {all} voters {Phrases.Plural(gone, "is", "are")} unavailable.";
         return SentenceAbout(stopped, $"has lost its quorum: {count}", $"have lost their quorum: {count}");
     }
 
-    private static bool LostQuorumToRestarts(GroupView group) => group.WithoutState > 0 && group.Voters.Count - group.WithoutState < group.Quorum;
+    private static bool LostQuorumToRestarts(GroupView group) => group.VotersWithoutState > 0 && group.Voters.Count - group.VotersWithoutState < group.Quorum;
 
     /// <summary>
     /// Whether the voter set has shrunk below the quorum size. This happens when voters without disks shut down gracefully and are removed.
     /// Any new replica can then become a voter.
     /// </summary>
-    private static bool IsMinority(GroupView group) => group.Voters.Count < group.Quorum;
+    private static bool IsVoterSetBelowQuorum(GroupView group) => group.Voters.Count < group.Quorum;
 
     /// <summary>
     /// Whether restarting the missing voters may restore the quorum. A voter is assumed to have a disk unless it is known to have none.
     /// </summary>
-    private static bool MayRestart(GroupView group) => group.AbsentVoters.Count == 0
+    private static bool CanRecoverByRestart(GroupView group) => group.AbsentVoters.Count == 0
         ? group.IsStored
         : group.Voters.Count - group.AbsentVoters.Count(static voter => voter.HasDisk == false) >= group.Quorum;
 
@@ -63,11 +63,11 @@ internal sealed partial class HealthAnalyzer
     /// Returns the recommended fix for a lost quorum. Restarting a voter helps only if the voter has a data directory, because it otherwise
     /// rejoins as a new member.
     /// </summary>
-    private string QuorumLossFix(List<GroupView> stopped, IReadOnlyList<PeerId> silent)
+    private string QuorumLossFix(List<GroupView> stopped, IReadOnlyList<PeerId> unresponsive)
     {
-        if (stopped.TrueForAll(IsMinority))
+        if (stopped.TrueForAll(IsVoterSetBelowQuorum))
             return $"Start {Phrases.Count(stopped.Max(static group => group.Quorum - group.Present), "more replica")}; writes then resume automatically. Keep the remaining replicas running.";
-        var (isStored, names) = (stopped.TrueForAll(MayRestart), silent.Count > 0 ? NamesOf(silent) : "the missing voters");
+        var (isStored, names) = (stopped.TrueForAll(CanRecoverByRestart), unresponsive.Count > 0 ? NamesOf(unresponsive) : "the missing voters");
         var readers = ReadersOf(stopped).ToList();
         var recoverySteps = readers.Count > 0
             ? $"keep {NamesOf(readers)} running, and run 'mosaik cluster recover'. Writes that only the missing voters had are then lost."
@@ -75,14 +75,14 @@ internal sealed partial class HealthAnalyzer
         var recover = $"If their disks are lost, {recoverySteps}";
         if (stopped.Exists(LostQuorumToRestarts))
             return isStored ? $"Restart these voters with their original data directories. {recover}" : $"The group cannot recover automatically: {recoverySteps}";
-        if (silent.Count == 0 || HaveExited(silent))
+        if (unresponsive.Count == 0 || HaveExited(unresponsive))
         {
             return isStored
                 ? $"Restart {names} with their data directories; writes then resume automatically. {recover}"
                 : $"The state of {names} was held in memory only, so a restart does not restore the quorum: {recoverySteps}";
         }
 
-        return $"{FixForUnresponsive(silent)} Writes resume when a quorum is back. "
+        return $"{FixForUnresponsive(unresponsive)} Writes resume when a quorum is back. "
             + (isStored ? "A restarted voter needs its data directory." : $"A restarted voter has lost its state; in that case, {recoverySteps}");
     }
 
@@ -108,10 +108,10 @@ internal sealed partial class HealthAnalyzer
     /// <summary>Finds groups that have failed on a node. The problem lasts until the node restarts or rejoins the group.</summary>
     private void FindFailedGroups()
     {
-        var ended = _overview.Events.Where(item => item.Data is { Kind: NodeEventKind.GroupEnded, Peer: { } node } && IsUp(node)
+        var failures = _overview.Events.Where(item => item.Data is { Kind: NodeEventKind.GroupEnded, Peer: { } node } && IsUp(node)
             && !_overview.Suspensions.Any(one => one.Node == node && (UniqueId)one.Data.Id == item.Data.Subject)
             && _overview.At - item.At <= _nodes[node].Uptime && GroupOf(item)?.Members.Any(member => member.Node == node && member.Status is not null) != true);
-        foreach (var similar in ended.GroupBy(static item => (Node: item.Data.Peer.GetValueOrDefault(), item.Data.Number)))
+        foreach (var similar in failures.GroupBy(static item => (Node: item.Data.Peer.GetValueOrDefault(), item.Data.Number)))
         {
             var (name, subjects) = (_overview.NameOf(similar.Key.Node), similar.DistinctBy(static item => item.Data.Subject).ToList());
             var (reason, fix) = Phrases.GroupFailure(similar.Key.Number, name);
@@ -179,7 +179,7 @@ internal sealed partial class HealthAnalyzer
 
         return (
             left.Count > 0 ? hasLeft
-                : running.Count > 0 || groups.Exists(static group => group.WithoutState > 0) ? "A voter has restarted without its state, and does not count until the leader has replaced it."
+                : running.Count > 0 || groups.Exists(static group => group.VotersWithoutState > 0) ? "A voter has restarted without its state, and does not count until the leader has replaced it."
                 : groups.Exists(static group => group.Voters.Count < group.Size) ? "The group has fewer voters than Mosaik:Replicas asks for."
                 : "All voters are running, but not all of them are connected to each other.",
             null);
@@ -261,7 +261,7 @@ internal sealed partial class HealthAnalyzer
 
     private void FindFlappingLeaders()
     {
-        var changes = RecentEvents(NodeEventKind.NewLeader, LeaderWindow).Where(static item => item.Data.Other is not null).ToLookup(static item => item.Data.Subject);
+        var changes = RecentEvents(NodeEventKind.NewLeader, LeaderWindow).Where(static item => item.Data.OtherPeer is not null).ToLookup(static item => item.Data.Subject);
         var flapping = UnexplainedGroups.Where(group => changes[group.Id].Count() > MaxLeaderChanges).ToList();
         if (flapping.Count == 0)
             return;

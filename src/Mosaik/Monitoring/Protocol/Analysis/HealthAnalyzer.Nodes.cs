@@ -21,7 +21,7 @@ internal sealed partial class HealthAnalyzer
         _problems.Add(new Problem(
             Level.Degraded,
             "No node answers.",
-            $"All {nodes.Count} nodes have stopped answering. It is more likely that {_overview.SeenFrom} has lost its connection than that all of them have failed.",
+            $"All {nodes.Count} nodes have stopped answering. It is more likely that {_overview.WatcherName} has lost its connection than that all of them have failed.",
             "The current state of the network is unknown.",
             "Check the network connection of this host, or run the command on another host.")
         { Since = nodes.Max(static node => node.Outage?.Since) });
@@ -30,13 +30,13 @@ internal sealed partial class HealthAnalyzer
 
     private void FindPartition()
     {
-        if (_broken.Failing.All(path => _explainedNodes.Contains(path.From) || _explainedNodes.Contains(path.To)))
+        if (_brokenPaths.Failing.All(path => _explainedNodes.Contains(path.From) || _explainedNodes.Contains(path.To)))
             return;
-        var sides = _broken.Sides();
-        var partitioned = _overview.Groups.Where(group => _broken.Failing.Any(path => IsMember(group, path.From) && IsMember(group, path.To))).ToList();
+        var sides = _brokenPaths.Sides();
+        var partitioned = _overview.Groups.Where(group => _brokenPaths.Failing.Any(path => IsMember(group, path.From) && IsMember(group, path.To))).ToList();
         var (stopped, degraded) = (partitioned.FindAll(LacksQuorum), partitioned.FindAll(IsDegraded));
         var splitBrain = sides.Count == 0 ? [] : partitioned.FindAll(static group => group.Quorum == 0 && group.MissingVoters is null);
-        var streams = _overview.Streams.Where(stream => stream.Consumers.Any(c => stream.Producers.Any(p => _broken.Between(p, c.Node)))).ToList();
+        var streams = _overview.Streams.Where(stream => stream.Consumers.Any(c => stream.Producers.Any(p => _brokenPaths.Between(p, c.Node)))).ToList();
         var impact = Phrases.Join(
             SentenceAbout(stopped, "cannot accept writes: no side has a quorum.", "cannot accept writes: no side has a quorum."),
             SentenceAbout(splitBrain.FindAll(static group => group.Store is not null), "accepts writes on each side; they are merged when the partition heals.", "accept writes on each side; they are merged when the partition heals."),
@@ -45,19 +45,19 @@ internal sealed partial class HealthAnalyzer
             streams.Count == 0 ? "" : $"Messages of {Phrases.List(streams.Select(static stream => stream.Name))} do not reach the other side.");
         var (summary, ends, isPartition) = DescribePartition(sides);
         var level = isPartition || stopped.Count + splitBrain.Count > 0 ? Level.Unhealthy : Level.Degraded;
-        var reason = _broken.Failing.Max(static path => path.Reason);
+        var reason = _brokenPaths.Failing.Max(static path => path.Reason);
         _problems.Add(new Problem(
             level,
             summary,
             (reason == OutageReason.NoAnswer ? "Requests between these nodes time out." : $"When one node connects to the other, {Phrases.Reason(reason)}.")
-                + $" The nodes are running: they answer {_overview.SeenFrom} or other nodes.",
+                + $" The nodes are running: they answer {_overview.WatcherName} or other nodes.",
             impact.Length > 0 ? impact : "No group or stream currently needs this connection.",
             $"Allow UDP between {ends}: {CheckNetwork}. Alternatively, configure a relay that all nodes can reach.")
         {
-            Since = _broken.Failing.Min(static path => path.Since),
-            Nodes = sides.Find(static side => side.Count == 1) is { } alone && !isPartition && _broken.Count > 1
+            Since = _brokenPaths.Failing.Min(static path => path.Since),
+            Nodes = sides.Find(static side => side.Count == 1) is { } alone && !isPartition && _brokenPaths.Count > 1
                 ? alone
-                : [.. _broken.Failing.SelectMany(static path => new[] { path.From, path.To }).Distinct()],
+                : [.. _brokenPaths.Failing.SelectMany(static path => new[] { path.From, path.To }).Distinct()],
             Subjects =
             [
                 .. Subjects(stopped.Concat(splitBrain), Level.Unhealthy), .. Subjects(partitioned, Level.Degraded),
@@ -72,12 +72,12 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private (string Summary, string Parties, bool IsPartition) DescribePartition(List<List<PeerId>> sides)
     {
-        if (sides.Count == 0 || _broken.Count == 1)
+        if (sides.Count == 0 || _brokenPaths.Count == 1)
         {
-            var first = _broken.Failing.Select(path => NamesOf([path.From, path.To])).Order(Phrases.NaturalOrder).First();
-            return _broken.Count == 1
+            var first = _brokenPaths.Failing.Select(path => NamesOf([path.From, path.To])).Order(Phrases.NaturalOrder).First();
+            return _brokenPaths.Count == 1
                 ? ($"{first} cannot reach each other.", first, false)
-                : ($"{Phrases.Count(_broken.Count)} pairs of nodes cannot reach each other, for example {first}.", "those nodes", false);
+                : ($"{Phrases.Count(_brokenPaths.Count)} pairs of nodes cannot reach each other, for example {first}.", "those nodes", false);
         }
 
         if (sides.Count == 2 && sides.Find(static side => side.Count == 1) is [var alone] side)
@@ -165,9 +165,9 @@ internal sealed partial class HealthAnalyzer
         _problems.Add(new Problem(
             Level.Degraded,
             $"{names} cannot be reached from this host.",
-            $"Other nodes reach {them}, but {_overview.SeenFrom} does not.",
+            $"Other nodes reach {them}, but {_overview.WatcherName} does not.",
             $"This report does not include the status of {names}.",
-            $"Allow UDP between {_overview.SeenFrom} and {names}, or configure a relay.")
+            $"Allow UDP between {_overview.WatcherName} and {names}, or configure a relay.")
         { Since = unreachable.Min(static node => node.Outage?.Since), Nodes = [.. unreachable.Select(static node => node.Id)] });
     }
 }

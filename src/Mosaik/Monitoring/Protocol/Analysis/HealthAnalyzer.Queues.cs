@@ -9,7 +9,7 @@ internal sealed partial class HealthAnalyzer
 
     // How long the oldest job must have waited before missing workers or a backlog count as a problem. The thresholds avoid false alarms
     // for a worker restart or a short burst of jobs.
-    private static readonly TimeSpan WorkerAbsence = TimeSpan.FromSeconds(10), BacklogAge = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan NoWorkerThreshold = TimeSpan.FromSeconds(10), BacklogThreshold = TimeSpan.FromMinutes(1);
 
     private static IEnumerable<Problem> ProblemsOf(string name, WorkQueueStatistics queue)
     {
@@ -27,11 +27,11 @@ internal sealed partial class HealthAnalyzer
             if (group.Workers == 0)
             {
                 yield return new Problem(
-                    group.OldestAge >= WorkerAbsence ? Level.Degraded : Level.Healthy, $"{subject} has no worker.",
+                    group.OldestAge >= NoWorkerThreshold ? Level.Degraded : Level.Healthy, $"{subject} has no worker.",
                     group.Waiting > 0 ? backlog : "No running node processes its jobs.",
                     "Its jobs are kept until the queue is full.", "Start its service, or run 'mosaik jobs remove-group' if the service is retired.");
             }
-            else if (group.OldestAge >= BacklogAge && group.EnqueuedPerSecond > group.CompletedPerSecond)
+            else if (group.OldestAge >= BacklogThreshold && group.EnqueuedPerSecond > group.CompletedPerSecond)
             {
                 yield return new Problem(
                     Level.Degraded, $"{subject} has a growing backlog.",

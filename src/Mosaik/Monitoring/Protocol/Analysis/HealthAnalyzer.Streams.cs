@@ -30,7 +30,7 @@ internal sealed partial class HealthAnalyzer
             from consumer in stream.Consumers
             let ago = _overview.At - consumer.Misses?.Last
             where ago < RecentWindow || (ago < MaxMissInterval && consumer.ReadRate < MinReadRatio * stream.Rate)
-            where _nodes.ContainsKey(consumer.Node) && !IsUnresponsive(consumer.Node) && !stream.Producers.Any(producer => _broken.Between(producer, consumer.Node))
+            where _nodes.ContainsKey(consumer.Node) && !IsUnresponsive(consumer.Node) && !stream.Producers.Any(producer => _brokenPaths.Between(producer, consumer.Node))
             group (Stream: stream, Consumer: consumer) by consumer.Node;
         foreach (var node in slow)
         {

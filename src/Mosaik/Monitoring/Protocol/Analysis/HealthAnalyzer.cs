@@ -14,14 +14,14 @@ internal sealed partial class HealthAnalyzer
 
     private readonly NetworkOverview _overview;
     private readonly Dictionary<PeerId, NodeView> _nodes;
-    private readonly BrokenPaths _broken;
+    private readonly BrokenPaths _brokenPaths;
     private readonly List<Problem> _problems = [];
 
     /// <summary>Nodes whose absence an earlier rule has explained.</summary>
     private readonly HashSet<PeerId> _explainedNodes = [];
 
     private HealthAnalyzer(NetworkOverview overview) =>
-        (_overview, _nodes, _broken) = (overview, overview.Nodes.ToDictionary(static node => node.Id), new BrokenPaths(overview.Nodes, overview.Paths));
+        (_overview, _nodes, _brokenPaths) = (overview, overview.Nodes.ToDictionary(static node => node.Id), new BrokenPaths(overview.Nodes, overview.Paths));
 
     private IEnumerable<GroupView> UnexplainedGroups => _overview.Groups.Where(group => !IsExplained(group.Id));
 
@@ -99,7 +99,7 @@ internal sealed partial class HealthAnalyzer
     private string NamesOf(IEnumerable<PeerId> nodes) => Phrases.List(nodes.Select(_overview.NameOf));
 
     /// <summary>Returns the groups whose missing voters could be explained by the absence of <paramref name="nodes"/> nodes.</summary>
-    private List<GroupView> ShortOfVoters(int nodes) =>
+    private List<GroupView> GroupsMissingAtMost(int nodes) =>
         [.. UnexplainedGroups.Where(group => MissingVoterCount(group) is > 0 and var missing && missing <= nodes && !HasUnexplainedOutage(group))];
 
     private bool HasUnexplainedOutage(GroupView group) => group.Voters.Any(voter => IsUnresponsive(voter) && !_explainedNodes.Contains(voter));

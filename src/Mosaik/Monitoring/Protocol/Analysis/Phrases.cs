@@ -24,7 +24,7 @@ internal static class Phrases
     /// <summary>Joins up to four lists of names with semicolons.</summary>
     public static string JoinLists(IReadOnlyList<string> lists) => string.Join("; ", lists.Take(4)) + (lists.Count > 4 ? "; and more" : "");
 
-    public static string Plural(long count, string one, string many) => count == 1 ? one : many;
+    public static string Plural(long count, string one, string plural) => count == 1 ? one : plural;
 
     /// <summary>Formats a number with the matching form of a noun: <c>1 voter</c>, <c>3 voters</c>.</summary>
     public static string Count(long number, string noun) => $"{Count(number)} {noun}{Plural(number, "", "s")}";

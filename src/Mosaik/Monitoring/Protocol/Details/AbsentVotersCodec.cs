@@ -11,13 +11,13 @@ namespace Mosaik.Monitoring.Protocol.Details;
 /// </summary>
 internal static class AbsentVotersCodec
 {
-    private const byte Mark = 0xb7;
+    private const byte SectionTag = 0xb7;
 
     public static void Write(ref PostcardWriter writer, IReadOnlyList<(GroupId Group, VoterRecord Voter)> voters)
     {
         if (voters.Count == 0)
             return;
-        writer.WriteByte(Mark);
+        writer.WriteByte(SectionTag);
         foreach (var (group, voter) in BeginList(ref writer, voters, DetailsCodec.MaxListed))
         {
             writer.WriteRaw(group.AsSpan());
@@ -28,7 +28,7 @@ internal static class AbsentVotersCodec
     }
 
     public static IReadOnlyList<(GroupId Group, VoterRecord Voter)> Read(ref PostcardReader reader) =>
-        reader.TryReadMark(Mark) ? reader.ReadList(DetailsCodec.MaxListed, static (ref r) => ((GroupId)r.ReadId(), ReadVoter(ref r))) : [];
+        reader.TryReadSectionTag(SectionTag) ? reader.ReadList(DetailsCodec.MaxListed, static (ref r) => ((GroupId)r.ReadId(), ReadVoter(ref r))) : [];
 
     private static VoterRecord ReadVoter(ref PostcardReader reader) => new(
         new GroupMember(reader.ReadPeerUnchecked(), Incarnation.None),

@@ -10,20 +10,20 @@ namespace Mosaik.Monitoring.Protocol.Details;
 /// </summary>
 internal static class ConflictsCodec
 {
-    private const byte Mark = 0xb8;
+    private const byte SectionTag = 0xb8;
 
     public static void Write(ref PostcardWriter writer, IReadOnlyList<MemberReport> conflicts)
     {
         if (conflicts.Count == 0)
             return;
-        writer.WriteByte(Mark);
+        writer.WriteByte(SectionTag);
         foreach (var report in DetailFields.BeginList(ref writer, conflicts, DetailsCodec.MaxListed))
             writer.WriteBytes(new ClusterReply.Member(report).Encode());
     }
 
     public static IReadOnlyList<MemberReport> Read(ref PostcardReader reader)
     {
-        var replies = reader.TryReadMark(Mark) ? reader.ReadList(DetailsCodec.MaxListed, static (ref r) => ClusterReply.Decode(r.ReadBytes())) : [];
+        var replies = reader.TryReadSectionTag(SectionTag) ? reader.ReadList(DetailsCodec.MaxListed, static (ref r) => ClusterReply.Decode(r.ReadBytes())) : [];
         var reports = replies.OfType<ClusterReply.Member>().Select(static reply => reply.Report).ToArray();
         return reader.Require(reports.Length == replies.Length) ? reports : [];
     }

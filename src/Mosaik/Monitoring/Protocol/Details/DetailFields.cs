@@ -25,7 +25,7 @@ internal static class DetailFields
     /// <summary>
     /// Consumes the tag byte that starts an optional section. Returns false, without advancing, if the next byte is not that tag.
     /// </summary>
-    public static bool TryReadMark(this ref PostcardReader reader, byte mark) => reader.Unread.StartsWith(mark) && reader.TryReadByte(out _);
+    public static bool TryReadSectionTag(this ref PostcardReader reader, byte tag) => reader.Unread.StartsWith(tag) && reader.TryReadByte(out _);
 
     /// <summary>Reads a number and clamps it, because a later release may send larger values.</summary>
     public static long ReadNumber(this ref PostcardReader reader, long max = long.MaxValue) => (long)Math.Min(reader.ReadUInt64(), (ulong)max);

@@ -12,8 +12,8 @@ internal static class DetailsCodec
     /// <summary>The maximum length of lists such as the tags, a stream's consumers and the probe results.</summary>
     public const int MaxListed = 64;
 
-    private const byte NameMark = 0xb2, DetailsMark = 0xb3, ConfigurationMark = 0xb4;
-    private const byte QuotasMark = 0xba;
+    private const byte NameTag = 0xb2, DetailsTag = 0xb3, ConfigurationTag = 0xb4;
+    private const byte QuotasTag = 0xba;
     private const int MaxText = 120;
     private const int HasPeer = 1, HasOther = 2, HasSubject = 4;
 
@@ -21,11 +21,11 @@ internal static class DetailsCodec
     {
         if (report.Name.Length == 0)
             return;
-        writer.WriteByte(NameMark);
+        writer.WriteByte(NameTag);
         WriteText(ref writer, report.Name);
         if (report.Details is not { } details)
             return;
-        writer.WriteByte(DetailsMark);
+        writer.WriteByte(DetailsTag);
         WriteTime(ref writer, details.CpuTime);
         writer.WriteUInt64((ulong)details.Memory);
         foreach (var (id, name) in BeginList(ref writer, details.Tags, MaxListed))
@@ -44,7 +44,7 @@ internal static class DetailsCodec
             Write(ref writer, item);
         if (details.Configuration is not { } configuration)
             return;
-        writer.WriteByte(ConfigurationMark);
+        writer.WriteByte(ConfigurationTag);
         ConfigurationCodec.Write(ref writer, configuration);
         QueuesCodec.Write(ref writer, details.Queues);
         AbsentVotersCodec.Write(ref writer, details.AbsentVoters);
@@ -52,15 +52,15 @@ internal static class DetailsCodec
         LongReasonsCodec.Write(ref writer, report.Groups);
         if (details.Quotas is { } quotas)
         {
-            writer.WriteByte(QuotasMark);
+            writer.WriteByte(QuotasTag);
             writer.WriteBytes(quotas.Encode());
         }
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
     {
-        Name = reader.TryReadMark(NameMark) ? reader.ReadText() : "",
-        Details = reader.TryReadMark(DetailsMark) ? ReadDetails(ref reader) : null,
+        Name = reader.TryReadSectionTag(NameTag) ? reader.ReadText() : "",
+        Details = reader.TryReadSectionTag(DetailsTag) ? ReadDetails(ref reader) : null,
     };
 
     private static NodeDetails ReadDetails(ref PostcardReader reader) => new()
@@ -72,12 +72,12 @@ internal static class DetailsCodec
         Groups = reader.ReadList(StatusCodec.MaxListed, ReadGroup),
         Probes = reader.ReadList(MaxListed, ReadProbe),
         Events = reader.ReadList(NodeEventLog.Capacity, ReadEvent),
-        Configuration = reader.TryReadMark(ConfigurationMark) ? ConfigurationCodec.Read(ref reader) : null,
-        Queues = reader.TryReadMark(QueuesCodec.Mark) ? reader.ReadList(MaxListed, QueuesCodec.ReadQueue) : [],
+        Configuration = reader.TryReadSectionTag(ConfigurationTag) ? ConfigurationCodec.Read(ref reader) : null,
+        Queues = reader.TryReadSectionTag(QueuesCodec.SectionTag) ? reader.ReadList(MaxListed, QueuesCodec.ReadQueue) : [],
         AbsentVoters = AbsentVotersCodec.Read(ref reader),
         Conflicts = ConflictsCodec.Read(ref reader),
         LongReasons = LongReasonsCodec.Read(ref reader),
-        Quotas = reader.TryReadMark(QuotasMark) && reader.TryReadBytes(out var quotas) ? UsageReport.Decode(quotas) : null,
+        Quotas = reader.TryReadSectionTag(QuotasTag) && reader.TryReadBytes(out var quotas) ? UsageReport.Decode(quotas) : null,
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)
@@ -88,8 +88,8 @@ internal static class DetailsCodec
             writer.WriteRaw(consumer.Peer.AsSpan());
             writer.WriteUInt64((ulong)consumer.Behind);
             writer.WriteUInt64((ulong)consumer.Missed);
-            WriteTime(ref writer, consumer.MissingFor);
-            WriteTime(ref writer, consumer.MissedAgo);
+            WriteTime(ref writer, consumer.TimeSinceFirstMiss);
+            WriteTime(ref writer, consumer.TimeSinceLastMiss);
         }
     }
 
@@ -100,8 +100,8 @@ internal static class DetailsCodec
     {
         WriteText(ref writer, group.Name);
         writer.WriteUInt32((uint)group.Quorum);
-        writer.WriteUInt32((uint)group.Present);
-        writer.WriteUInt32((uint)group.WithoutState);
+        writer.WriteUInt32((uint)group.PresentVoters);
+        writer.WriteUInt32((uint)group.VotersWithoutState);
         WriteTime(ref writer, group.LeaderAge);
         writer.WriteUInt64((ulong)group.TimedWrites);
         WriteTime(ref writer, group.WriteTime);
@@ -131,12 +131,12 @@ internal static class DetailsCodec
     private static void Write(ref PostcardWriter writer, NodeEvent item)
     {
         writer.WriteUInt32((uint)item.Kind);
-        writer.WriteUInt64(item.Serial);
+        writer.WriteUInt64(item.Sequence);
         WriteTime(ref writer, item.At);
-        writer.WriteUInt32((uint)((item.Peer is null ? 0 : HasPeer) | (item.Other is null ? 0 : HasOther) | (item.Subject is null ? 0 : HasSubject)));
+        writer.WriteUInt32((uint)((item.Peer is null ? 0 : HasPeer) | (item.OtherPeer is null ? 0 : HasOther) | (item.Subject is null ? 0 : HasSubject)));
         if (item.Peer is { } peer)
             writer.WriteRaw(peer.AsSpan());
-        if (item.Other is { } other)
+        if (item.OtherPeer is { } other)
             writer.WriteRaw(other.AsSpan());
         if (item.Subject is { } subject)
             writer.WriteRaw(subject.AsSpan());
@@ -148,13 +148,13 @@ internal static class DetailsCodec
 
     private static NodeEvent ReadEvent(ref PostcardReader reader)
     {
-        var (kind, serial, at, has) = (reader.ReadNumber(byte.MaxValue), reader.ReadNumber(), reader.ReadTime(), reader.ReadNumber());
-        return new NodeEvent((NodeEventKind)kind, (has & HasPeer) == 0 ? null : reader.ReadPeerUnchecked())
+        var (kind, sequence, at, flags) = (reader.ReadNumber(byte.MaxValue), reader.ReadNumber(), reader.ReadTime(), reader.ReadNumber());
+        return new NodeEvent((NodeEventKind)kind, (flags & HasPeer) == 0 ? null : reader.ReadPeerUnchecked())
         {
-            Serial = (ulong)serial,
+            Sequence = (ulong)sequence,
             At = at,
-            Other = (has & HasOther) == 0 ? null : reader.ReadPeerUnchecked(),
-            Subject = (has & HasSubject) == 0 ? default(UniqueId?) : reader.ReadId(),
+            OtherPeer = (flags & HasOther) == 0 ? null : reader.ReadPeerUnchecked(),
+            Subject = (flags & HasSubject) == 0 ? default(UniqueId?) : reader.ReadId(),
             PeerName = reader.ReadText(),
             SubjectName = reader.ReadText(),
             Number = reader.ReadNumber(),

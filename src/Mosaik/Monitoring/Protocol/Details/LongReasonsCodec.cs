@@ -11,15 +11,15 @@ namespace Mosaik.Monitoring.Protocol.Details;
 /// </summary>
 internal static class LongReasonsCodec
 {
-    private const byte Mark = 0xb9;
+    private const byte SectionTag = 0xb9;
     private const int MaxReason = 600;
 
     public static void Write(ref PostcardWriter writer, IEnumerable<GroupFigures> groups)
     {
-        var truncated = groups.Where(static group => group.MissingVoters?.Length > PersistenceCodec.MaxClause).ToList();
+        var truncated = groups.Where(static group => group.MissingVoters?.Length > PersistenceCodec.MaxReasonLength).ToList();
         if (truncated.Count == 0)
             return;
-        writer.WriteByte(Mark);
+        writer.WriteByte(SectionTag);
         foreach (var group in BeginList(ref writer, truncated, DetailsCodec.MaxListed))
         {
             writer.WriteRaw(group.Id.AsSpan());
@@ -28,5 +28,5 @@ internal static class LongReasonsCodec
     }
 
     public static IReadOnlyList<(GroupId Group, string Reason)> Read(ref PostcardReader reader) =>
-        reader.TryReadMark(Mark) ? reader.ReadList(DetailsCodec.MaxListed, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxReason))) : [];
+        reader.TryReadSectionTag(SectionTag) ? reader.ReadList(DetailsCodec.MaxListed, static (ref r) => ((GroupId)r.ReadId(), r.ReadText(MaxReason))) : [];
 }

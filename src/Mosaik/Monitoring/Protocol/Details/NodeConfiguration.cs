@@ -27,8 +27,8 @@ internal sealed record NodeConfiguration
 /// <summary>One member's configuration of a group. Both voter counts are 0 for <c>Safety.Available</c>.</summary>
 /// <param name="ConfiguredVoters">The voter count in this member's configuration.</param>
 /// <param name="TargetVoters">The voter count that the group currently aims to maintain.</param>
-/// <param name="MayBootstrap">Whether this member may take part in bootstrapping the group.</param>
-internal sealed record GroupConfiguration(int ConfiguredVoters, int TargetVoters, bool MayBootstrap);
+/// <param name="AllowBootstrap">Whether this member may take part in bootstrapping the group.</param>
+internal sealed record GroupConfiguration(int ConfiguredVoters, int TargetVoters, bool AllowBootstrap);
 
 /// <summary>A group that a node has opened but does not currently participate in.</summary>
 /// <param name="Id">The id that is derived from the node's own definition of the group.</param>

@@ -59,21 +59,21 @@ internal sealed record StreamDetails(string Name, IReadOnlyList<ConsumerDetails>
 /// <param name="Peer">The consumer's node.</param>
 /// <param name="Behind">The number of messages that are queued for the consumer.</param>
 /// <param name="Missed">The total messages that the consumer has missed, including in earlier subscriptions.</param>
-/// <param name="MissingFor">The time since the consumer most recently began to miss messages.</param>
-/// <param name="MissedAgo">The time since the consumer last missed a message.</param>
-internal sealed record ConsumerDetails(PeerId Peer, long Behind, long Missed, TimeSpan MissingFor, TimeSpan MissedAgo);
+/// <param name="TimeSinceFirstMiss">The time since the consumer most recently began to miss messages.</param>
+/// <param name="TimeSinceLastMiss">The time since the consumer last missed a message.</param>
+internal sealed record ConsumerDetails(PeerId Peer, long Behind, long Missed, TimeSpan TimeSinceFirstMiss, TimeSpan TimeSinceLastMiss);
 
 /// <summary>The details of one member of a group.</summary>
 /// <param name="Name">The group's name, or empty if it is unknown or secret.</param>
 /// <param name="Quorum">The quorum size, or 0 if the group needs no quorum.</param>
-/// <param name="Present">The number of voters that this member is connected to, including itself.</param>
-/// <param name="WithoutState">The number of voters that have restarted without their state.</param>
+/// <param name="PresentVoters">The number of voters that this member is connected to, including itself.</param>
+/// <param name="VotersWithoutState">The number of voters that have restarted without their state.</param>
 /// <param name="LeaderAge">The time since this member last saw the leader change or disappear.</param>
 /// <param name="TimedWrites">The number of this node's writes whose latency was measured.</param>
 /// <param name="WriteTime">The total latency of those writes.</param>
 /// <param name="LogBytes">The size of the log in memory.</param>
 internal sealed record GroupDetails(
-    string Name, int Quorum, int Present, int WithoutState, TimeSpan LeaderAge, long TimedWrites, TimeSpan WriteTime, long LogBytes);
+    string Name, int Quorum, int PresentVoters, int VotersWithoutState, TimeSpan LeaderAge, long TimedWrites, TimeSpan WriteTime, long LogBytes);
 
 /// <summary>The result of a node's attempts to reach a peer.</summary>
 /// <param name="Peer">The peer.</param>

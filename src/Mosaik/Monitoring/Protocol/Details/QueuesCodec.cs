@@ -8,7 +8,7 @@ namespace Mosaik.Monitoring.Protocol.Details;
 /// <summary>Encodes the statistics of a node's work queues (docs/protocol/figures.md#work-queues).</summary>
 internal static class QueuesCodec
 {
-    public const byte Mark = 0xb5;
+    public const byte SectionTag = 0xb5;
 
     private const double RateScale = 1000;
 
@@ -16,7 +16,7 @@ internal static class QueuesCodec
     {
         if (queues.Count == 0)
             return;
-        writer.WriteByte(Mark);
+        writer.WriteByte(SectionTag);
         foreach (var (id, queue) in BeginList(ref writer, queues, DetailsCodec.MaxListed))
         {
             writer.WriteRaw(id.AsSpan());

@@ -14,14 +14,14 @@ namespace Mosaik.Monitoring.Protocol.Details;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeFor = default, ulong EventsAfter = 0)
 {
-    private const byte Mark = 0xd0;
+    private const byte SectionTag = 0xd0;
     private const uint MaxProbeSeconds = 120;
 
     /// <summary>Decodes the bytes after the network id. Missing or unrecognized data is treated as a request for the basic report.</summary>
     public static StatusRequest Read(ReadOnlySpan<byte> rest)
     {
         var reader = new PostcardReader(rest);
-        return reader.TryReadByte(out var mark) && mark == Mark && reader.TryReadByte(out var depth)
+        return reader.TryReadByte(out var mark) && mark == SectionTag && reader.TryReadByte(out var depth)
             && reader.TryReadUInt32(out var seconds) && reader.TryReadUInt64(out var after)
             ? new StatusRequest(
                 (StatusDepth)Math.Min(depth, (byte)StatusDepth.Details), TimeSpan.FromSeconds(Math.Min(seconds, MaxProbeSeconds)), after)
@@ -34,7 +34,7 @@ internal readonly record struct StatusRequest(StatusDepth Depth, TimeSpan ProbeF
             return network.ToByteArray();
         var writer = new PostcardWriter([]);
         writer.WriteRaw(network.AsSpan());
-        writer.WriteByte(Mark);
+        writer.WriteByte(SectionTag);
         writer.WriteByte((byte)Depth);
         writer.WriteUInt32((uint)Math.Min(ProbeFor.TotalSeconds, MaxProbeSeconds));
         writer.WriteUInt64(EventsAfter);

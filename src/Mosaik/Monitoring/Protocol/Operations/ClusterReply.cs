@@ -48,13 +48,13 @@ internal abstract record ClusterReply
             Incarnation = self.Incarnation,
             Name = reader.ReadText(MaxName),
             Store = (StoreId)reader.ReadId(),
-            KeyCheck = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
-            Rival = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
+            KeyFingerprint = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
+            ConflictingHistory = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             History = ReadHistory(ref reader),
             Log = new LogCursor(new Term((ulong)reader.ReadNumber()), new LogIndex((ulong)reader.ReadNumber())),
             Committed = new LogIndex((ulong)reader.ReadNumber()),
-            Shortfall = reader.ReadSmallNumber(),
-            Unreached = reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length),
+            QuorumShortfall = reader.ReadSmallNumber(),
+            DisconnectedVoters = reader.ReadList(MaxVoters, static (ref r) => r.Require(GroupMember.TryRead(ref r, out var voter)) ? voter : default, GroupMember.Length),
         };
 
     private static GroupHistory? ReadHistory(ref PostcardReader reader)
@@ -76,7 +76,7 @@ internal abstract record ClusterReply
         }
     }
 
-    /// <summary>The report for one group, sent in response to <see cref="ClusterOperation.Survey"/>.</summary>
+    /// <summary>The report for one group, sent in response to <see cref="ClusterOperation.ListGroups"/>.</summary>
     internal sealed record Member(MemberReport Report) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
@@ -87,16 +87,16 @@ internal abstract record ClusterReply
             writer.WriteUInt32((uint)Report.Flags);
             WriteText(ref writer, Report.Name, MaxName);
             writer.WriteRaw(Report.Store.ToByteArray());
-            foreach (var id in (UniqueId?[])[Report.KeyCheck, Report.Rival])
+            foreach (var id in (UniqueId?[])[Report.KeyFingerprint, Report.ConflictingHistory])
             {
                 writer.WriteBool(id is not null);
                 writer.WriteRaw(id?.ToByteArray());
             }
 
             writer.WriteBytes(Report.History?.Encode());
-            foreach (var number in (ReadOnlySpan<ulong>)[Report.Log.Term.Value, Report.Log.Index.Value, Report.Committed.Value, (ulong)Report.Shortfall])
+            foreach (var number in (ReadOnlySpan<ulong>)[Report.Log.Term.Value, Report.Log.Index.Value, Report.Committed.Value, (ulong)Report.QuorumShortfall])
                 writer.WriteUInt64(number);
-            foreach (var voter in BeginList(ref writer, Report.Unreached, MaxVoters))
+            foreach (var voter in BeginList(ref writer, Report.DisconnectedVoters, MaxVoters))
                 voter.Write(ref writer);
         }
     }

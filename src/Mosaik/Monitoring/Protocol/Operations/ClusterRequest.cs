@@ -10,14 +10,14 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 /// </summary>
 /// <param name="Network">The target network.</param>
 /// <param name="Operation">The operation to perform.</param>
-/// <param name="Group">The target group. Not used by <see cref="ClusterOperation.Survey"/>.</param>
-/// <param name="History">
+/// <param name="Group">The target group. Not used by <see cref="ClusterOperation.ListGroups"/>.</param>
+/// <param name="ExpectedHistory">
 /// The history id that the client expects the group to have. The node rejects the request if the id differs, so a delayed or repeated
 /// request cannot modify a newer history.
 /// </param>
 /// <param name="Proof">Proves that the client knows the group key. Checked only if the group has a secret key.</param>
-/// <param name="Rivals">For <see cref="ClusterOperation.Keep"/>, the ids of the conflicting histories to discard.</param>
-internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operation, GroupId Group, UniqueId History, UniqueId Proof, IReadOnlyList<UniqueId> Rivals)
+/// <param name="HistoriesToDiscard">For <see cref="ClusterOperation.Keep"/>, the ids of the conflicting histories to discard.</param>
+internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operation, GroupId Group, UniqueId ExpectedHistory, UniqueId Proof, IReadOnlyList<UniqueId> HistoriesToDiscard)
 {
     public const int MaxBytes = 4096;
 
@@ -36,10 +36,10 @@ internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operat
         var writer = new PostcardWriter([]);
         writer.WriteRaw(Network.ToByteArray());
         writer.WriteByte((byte)Operation);
-        writer.WriteRaw([.. Group.ToByteArray(), .. History.ToByteArray(), .. Proof.ToByteArray()]);
-        writer.WriteCount(Rivals.Count);
-        foreach (var rival in Rivals)
-            writer.WriteRaw(rival.ToByteArray());
+        writer.WriteRaw([.. Group.ToByteArray(), .. ExpectedHistory.ToByteArray(), .. Proof.ToByteArray()]);
+        writer.WriteCount(HistoriesToDiscard.Count);
+        foreach (var history in HistoriesToDiscard)
+            writer.WriteRaw(history.ToByteArray());
         return writer.Finish();
     }
 }
@@ -47,7 +47,7 @@ internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operat
 internal enum ClusterOperation : byte
 {
     /// <summary>Returns a report for each quorum-based group on the node.</summary>
-    Survey,
+    ListGroups,
 
     /// <summary>Makes the node the only voter of a group that has lost its quorum.</summary>
     Recover,

@@ -13,33 +13,33 @@ internal sealed record ConflictPlan(IReadOnlyList<ConflictSide> Sides)
     /// <summary>Builds the plan from the members' reports. Returns null if no member reports an unresolved conflict.</summary>
     public static ConflictPlan? Of(IReadOnlyList<MemberReport> members)
     {
-        var holders = MemberReport.WithData(members);
-        if (!holders.Exists(static member => member.Rival is not null))
+        var withData = MemberReport.WithData(members);
+        if (!withData.Exists(static member => member.ConflictingHistory is not null))
             return null;
 
         // Histories created by older releases have no id. Two such histories can be distinguished only by whether their members are fenced.
-        var sides = holders.GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.Has(MemberReportFlags.IsFenced)))
+        var sides = withData.GroupBy(static member => (member.HistoryId, IsFenced: member.History is null && member.Has(MemberReportFlags.IsFenced)))
             .OrderBy(side => (side.Key.IsFenced, CountOlder(side.First().History), side.Key.HistoryId))
             .Select(static side => new ConflictSide(side.Key.HistoryId, [.. side])).ToList();
-        foreach (var member in holders)
+        foreach (var member in withData)
         {
             // A member still reports a conflict after all members of the other history have left. Add such a history as a side without
             // members: first if it has fenced this member, and last otherwise.
-            if (member.Rival is { } rival && !sides.Exists(side => side.Id == rival && !side.Members.Contains(member)) && !holders.Exists(other => other.Supersedes(rival)))
-                sides.Insert(member.Has(MemberReportFlags.IsFenced) ? 0 : sides.Count, new ConflictSide(rival, []));
+            if (member.ConflictingHistory is { } conflicting && !sides.Exists(side => side.Id == conflicting && !side.Members.Contains(member)) && !withData.Exists(other => other.Supersedes(conflicting)))
+                sides.Insert(member.Has(MemberReportFlags.IsFenced) ? 0 : sides.Count, new ConflictSide(conflicting, []));
         }
 
         return sides.Count > 1 ? new ConflictPlan(sides) : null;
 
         int CountOlder(GroupHistory? history) =>
-            history is null ? 0 : holders.DistinctBy(static member => member.HistoryId).Count(member => member.History?.IsOlderThan(history) ?? true);
+            history is null ? 0 : withData.DistinctBy(static member => member.HistoryId).Count(member => member.History?.IsOlderThan(history) ?? true);
     }
 
     /// <summary>Returns the ids of the histories that must be discarded so that only <paramref name="kept"/> remains.</summary>
-    public UniqueId[] RivalsOf(ConflictSide kept) =>
+    public UniqueId[] HistoriesToDiscard(ConflictSide kept) =>
     [
         .. Sides.Where(side => side != kept).Select(static side => side.Id)
-            .Union(kept.Members.Select(static member => member.Rival).OfType<UniqueId>()).Order().Take(GroupHistory.MaxSuperseded),
+            .Union(kept.Members.Select(static member => member.ConflictingHistory).OfType<UniqueId>()).Order().Take(GroupHistory.MaxSuperseded),
     ];
 }
 

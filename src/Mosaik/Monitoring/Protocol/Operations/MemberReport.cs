@@ -14,13 +14,13 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
     public StoreId Store { get; init; }
 
     /// <summary>A fingerprint of the group key, which lets a client select the matching key. Null if the group key is not secret.</summary>
-    public UniqueId? KeyCheck { get; init; }
+    public UniqueId? KeyFingerprint { get; init; }
 
     /// <summary>The lineage of the member's log, which starts at a bootstrap or recovery. Null if it has no id yet.</summary>
     public GroupHistory? History { get; init; }
 
     /// <summary>The id of another history that conflicts with this member's history, or null if there is no conflict.</summary>
-    public UniqueId? Rival { get; init; }
+    public UniqueId? ConflictingHistory { get; init; }
 
     /// <summary>Identifies the member's state. It changes when the node restarts without that state.</summary>
     public Incarnation Incarnation { get; init; }
@@ -31,16 +31,16 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
     public LogIndex Committed { get; init; }
 
     /// <summary>The number of additional voters that this member must reach to have a quorum.</summary>
-    public int Shortfall { get; init; }
+    public int QuorumShortfall { get; init; }
 
     /// <summary>The voters that this member is not connected to.</summary>
-    public IReadOnlyList<GroupMember> Unreached { get; init; } = [];
+    public IReadOnlyList<GroupMember> DisconnectedVoters { get; init; } = [];
 
-    public UniqueId HistoryId => History?.Id ?? GroupHistory.Unnamed;
+    public UniqueId HistoryId => History?.Id ?? GroupHistory.NoId;
 
     public string Title => Name.Length > 0 ? Name : $"{Group:S}";
 
-    public static UniqueId CheckOf(GroupKey key) => key.Secret.Hashed().Derive("cluster");
+    public static UniqueId FingerprintOf(GroupKey key) => key.Secret.Hashed().Derive("cluster");
 
     /// <summary>
     /// Returns the members that have data, with the most up-to-date log first. A member is excluded if its history has been superseded by

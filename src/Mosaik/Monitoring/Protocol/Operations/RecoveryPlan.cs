@@ -9,35 +9,35 @@ namespace Mosaik.Monitoring.Protocol.Operations;
 /// </summary>
 /// <param name="Verdict">The decision.</param>
 /// <param name="Survivor">The member to promote; null unless the group can be recovered.</param>
-/// <param name="Ahead">
+/// <param name="MemberAhead">
 /// A member whose log is ahead of the survivor's log but that is not eligible for promotion, such as a learner. Null if there is no such
 /// member.
 /// </param>
-internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survivor = null, MemberReport? Ahead = null)
+internal sealed record RecoveryPlan(RecoveryVerdict Verdict, MemberReport? Survivor = null, MemberReport? MemberAhead = null)
 {
     /// <param name="members">The reports from all responding members of the group.</param>
     /// <param name="running">The nodes that are known to be running, whether or not they have opened the group.</param>
     public static RecoveryPlan Of(IReadOnlyList<MemberReport> members, params IReadOnlyCollection<PeerId> running)
     {
-        var holders = MemberReport.WithData(members);
-        var voters = holders.FindAll(static member => member.Has(MemberReportFlags.CanVote));
-        var histories = voters.Where(static member => member.History is { IsAssigned: false }).DistinctBy(static member => member.HistoryId);
-        if (voters.Exists(static member => member.Rival is not null) || histories.Skip(1).Any())
+        var withData = MemberReport.WithData(members);
+        var voters = withData.FindAll(static member => member.Has(MemberReportFlags.CanVote));
+        var histories = voters.Where(static member => member.History is { HasRetroactiveId: false }).DistinctBy(static member => member.HistoryId);
+        if (voters.Exists(static member => member.ConflictingHistory is not null) || histories.Skip(1).Any())
             return new(RecoveryVerdict.Conflict);
-        if (members.Any(member => member.Has(MemberReportFlags.HasLeader) && (holders.Contains(member) || !member.Has(MemberReportFlags.HasData))))
+        if (members.Any(member => member.Has(MemberReportFlags.HasLeader) && (withData.Contains(member) || !member.Has(MemberReportFlags.HasData))))
             return new(RecoveryVerdict.HasQuorum);
         if (voters.Find(static member => !member.Has(MemberReportFlags.IsSuspended)) is not { } best)
             return new(RecoveryVerdict.NoSurvivor);
 
         // Check the quorum only against the most up-to-date log. A shorter log may contain an outdated voter set, and a quorum of those
         // voters could not elect a leader.
-        if (best.Shortfall == 0)
+        if (best.QuorumShortfall == 0)
             return new(RecoveryVerdict.HasQuorum);
-        if (members.Count(member => best.Unreached.Contains(new GroupMember(member.Node, member.Incarnation))) >= best.Shortfall)
+        if (members.Count(member => best.DisconnectedVoters.Contains(new GroupMember(member.Node, member.Incarnation))) >= best.QuorumShortfall)
             return new(RecoveryVerdict.Disconnected);
-        if (best.Unreached.Any(voter => running.Contains(voter.PeerId) && !members.Any(member => member.Node == voter.PeerId && member.Has(MemberReportFlags.HasData))))
-            return new(RecoveryVerdict.VoterIsIdle);
-        return new(RecoveryVerdict.Recover, best, best.Log.IsBehind(holders[0].Log) ? holders[0] : null);
+        if (best.DisconnectedVoters.Any(voter => running.Contains(voter.PeerId) && !members.Any(member => member.Node == voter.PeerId && member.Has(MemberReportFlags.HasData))))
+            return new(RecoveryVerdict.VoterLogNotLoaded);
+        return new(RecoveryVerdict.Recover, best, best.Log.IsBehind(withData[0].Log) ? withData[0] : null);
     }
 }
 
@@ -50,7 +50,7 @@ internal enum RecoveryVerdict
     Disconnected,
 
     /// <summary>A missing voter's node is running but has not loaded the group's log. That log may contain newer writes.</summary>
-    VoterIsIdle,
+    VoterLogNotLoaded,
 
     /// <summary>The members have conflicting log histories (split brain), which must be resolved first.</summary>
     Conflict,

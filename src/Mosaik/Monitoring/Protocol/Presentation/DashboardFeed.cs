@@ -26,7 +26,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     public string Next(NetworkOverview overview)
     {
         var fingerprint = FingerprintOf(overview);
-        if (_sent is not null && fingerprint == _fingerprint && (overview.At - _sentAt).Duration() < TimeSeriesHistory.Step)
+        if (_sent is not null && fingerprint == _fingerprint && (overview.At - _sentAt).Duration() < TimeSeriesHistory.SampleInterval)
             return "{}";
         var document = DocumentOf(overview);
         if (_sent is null)
@@ -127,7 +127,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     {
         var (health, keys) = (overview.Health, overview.Nodes.ToDictionary(static node => node.Id, static node => Key(node.Number)));
         return new JsonTree()
-            .Add("at", overview.At).Add("network", overview.Network.Name ?? overview.Network.ToString("S", null)).Add("seenFrom", overview.SeenFrom).Add("here", joinAddress)
+            .Add("at", overview.At).Add("network", overview.Network.Name ?? overview.Network.ToString("S", null)).Add("seenFrom", overview.WatcherName).Add("here", joinAddress)
             .Add("settled", overview.IsSettled ? 1 : 0).Add("sentence", health.Headline).Add("quietSince", health.Level == Level.Healthy ? overview.HealthySince : null)
             .Add("problems", JsonTree.Of(health.Problems.Concat(health.Notices).Index(), static problem => Key(problem.Index), static problem => TreeOf(problem.Item)))
             .Add("nodes", JsonTree.Of(overview.Nodes, node => keys[node.Id], node => TreeOf(node, health)))
@@ -138,6 +138,6 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
                 overview.Groups.SelectMany(static queue => queue.Queue?.ConsumerGroups.Index() ?? [], static (queue, group) => (queue, group)),
                 static row => $"{row.queue.Id:S}/{Key(row.group.Index)}",
                 static row => TreeOf(row.queue.Name, row.group.Item)))
-            .Add("events", JsonTree.Of(overview.Digest, static item => Key(item.Number), TreeOf));
+            .Add("events", JsonTree.Of(overview.MergedEvents, static item => Key(item.Number), TreeOf));
     }
 }

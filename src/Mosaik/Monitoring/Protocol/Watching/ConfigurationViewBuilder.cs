@@ -18,7 +18,7 @@ internal static class ConfigurationViewBuilder
            from fault in report.Status.Details?.Configuration?.Faults ?? []
            where Enum.IsDefined(fault.Kind)
            let age = report.Status.Uptime > fault.FirstAt ? report.Status.Uptime - fault.FirstAt : TimeSpan.Zero
-           select new FaultView(report.Status.Peer, fault, builder.ClockAt(report.At - age)),
+           select new FaultView(report.Status.Peer, fault, builder.ToWallClock(report.At - age)),
     ];
 
     public static List<SuspensionView> Suspensions(List<ObservedNode> nodes, NodeViewBuilder builder) =>

@@ -28,7 +28,7 @@ internal sealed class EventAggregator(PeerId self)
         {
             if (same.Reporters.Count < MaxReporters && !same.Reporters.Contains(reporter))
                 same.Reporters.Add(reporter);
-            same.Data = same.Data with { Number = Math.Max(same.Data.Number, item.Number), Other = same.Data.Other ?? item.Other };
+            same.Data = same.Data with { Number = Math.Max(same.Data.Number, item.Number), OtherPeer = same.Data.OtherPeer ?? item.OtherPeer };
             return;
         }
 
@@ -37,7 +37,7 @@ internal sealed class EventAggregator(PeerId self)
             _entries.RemoveAt(_entries.Count(IsRoutine) > NodeEventLog.Capacity / 2 ? _entries.FindIndex(IsRoutine) : 0);
     }
 
-    public bool Mentions(PeerId peer) => _entries.Exists(entry => entry.Data.Peer == peer || entry.Data.Other == peer || entry.Reporters.Contains(peer));
+    public bool Mentions(PeerId peer) => _entries.Exists(entry => entry.Data.Peer == peer || entry.Data.OtherPeer == peer || entry.Reporters.Contains(peer));
 
     /// <summary>Returns the time of the last event of this kind about a peer.</summary>
     public TimeSpan? LastOf(NodeEventKind kind, PeerId peer) => _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer)?.At;

@@ -74,15 +74,15 @@ internal sealed class GroupViewBuilder
     /// </summary>
     private static int ReachableVoters(Member member, IReadOnlyList<PeerId> voters, BuildContext context) => Math.Min(
         voters.Count(voter => context.Alive.Contains(voter) && !context.Broken.Between(member.Node.Id, voter)),
-        member.Details?.Present ?? int.MaxValue);
+        member.Details?.PresentVoters ?? int.MaxValue);
 
     /// <summary>
     /// Whether a member is waiting for more replicas in order to bootstrap the group. Older Mosaik versions do not report whether
     /// bootstrapping is allowed. For those versions, a <c>MissingVoters</c> text that starts with a digit indicates that it is allowed.
     /// </summary>
     private static bool AwaitsBootstrap(Member member) =>
-        member is { Status: { Leader: null, LogEnd.Value: 0, Persistence: null or { Voters.Count: 0 } }, Details: { } details } && details.Present < details.Quorum
-        && (member.Configuration?.MayBootstrap ?? member.Status.MissingVoters is [>= '0' and <= '9', ..]);
+        member is { Status: { Leader: null, LogEnd.Value: 0, Persistence: null or { Voters.Count: 0 } }, Details: { } details } && details.PresentVoters < details.Quorum
+        && (member.Configuration?.AllowBootstrap ?? member.Status.MissingVoters is [>= '0' and <= '9', ..]);
 
     private GroupView ViewOf(GroupId id, List<ObservedNode> nodes, BuildContext context)
     {
@@ -91,10 +91,10 @@ internal sealed class GroupViewBuilder
         var lastSamples = nodes.Select(static node => node.Samples.Newest).OfType<Sample>().ToList(); // includes unresponsive nodes
         var known = lastSamples.Select(sample => sample.Group(id)).OfType<GroupFigures>().ToList();
         var leader = reporting.Where(static m => m.Status.Leader == m.Node.Id).MaxBy(static m => m.Status.Committed);
-        var furthest = reporting.MaxBy(static m => m.Status.Committed);
-        var (best, type, store) = (leader ?? furthest, known.FirstOrDefault()?.Machine ?? "", known.FirstOrDefault()?.Store);
+        var mostCommitted = reporting.MaxBy(static m => m.Status.Committed);
+        var (best, type, store) = (leader ?? mostCommitted, known.FirstOrDefault()?.Machine ?? "", known.FirstOrDefault()?.Store);
         var name = context.Builder.NameOf(store, lastSamples.Select(sample => sample.DetailsOf(id)?.Name));
-        var voters = furthest?.Status.Persistence?.Voters ?? [];
+        var voters = mostCommitted?.Status.Persistence?.Voters ?? [];
         var present = voters.Count == 0 ? 0 : reporting.Where(static m => m.Status.Persistence?.Voters.Count > 0).Max(m => ReachableVoters(m, voters, context));
         return new GroupView(id, name.Length > 0 ? name : type.Split('<')[0])
         {
@@ -103,25 +103,25 @@ internal sealed class GroupViewBuilder
             Store = store,
             Queue = best?.Node.Current?.Status.Details?.Queues.FirstOrDefault(queue => queue.Id == id).Statistics,
             Members = [.. nodes.Select(node => ViewOf(id, node, leader?.Node, context))],
-            Leader = leader?.Node.Id ?? (furthest?.Status.Leader is { } other && context.Alive.Contains(other) ? other : null),
+            Leader = leader?.Node.Id ?? (mostCommitted?.Status.Leader is { } other && context.Alive.Contains(other) ? other : null),
             LeaderlessSince = reporting.Count > 0 && reporting.TrueForAll(static m => m is { Status.Leader: null, Details: not null })
-                ? context.Builder.ClockAt(reporting.Max(static m => m.At - (m.Details?.LeaderAge ?? default)))
+                ? context.Builder.ToWallClock(reporting.Max(static m => m.At - (m.Details?.LeaderAge ?? default)))
                 : null,
             Voters = voters,
             Size = best?.Configuration?.TargetVoters is > 0 and var target ? Math.Max(target, present) : voters.Count > 0 ? voters.Count : best?.Details?.Quorum ?? 0,
-            AwaitsBootstrap = reporting.Count == nodes.Count && reporting.TrueForAll(AwaitsBootstrap) && reporting.MaxBy(static m => m.Details?.Present)?.Details is { } most
-                ? (most.Present, most.Quorum)
+            AwaitsBootstrap = reporting.Count == nodes.Count && reporting.TrueForAll(AwaitsBootstrap) && reporting.MaxBy(static m => m.Details?.PresentVoters)?.Details is { } most
+                ? (most.PresentVoters, most.Quorum)
                 : null,
             Present = present,
-            Quorum = voters.Count == 0 ? 0 : furthest?.Details?.Quorum is > 0 and var needed ? needed : (voters.Count / 2) + 1,
-            WithoutState = furthest?.Details?.WithoutState ?? 0,
+            Quorum = voters.Count == 0 ? 0 : mostCommitted?.Details?.Quorum is > 0 and var needed ? needed : (voters.Count / 2) + 1,
+            VotersWithoutState = mostCommitted?.Details?.VotersWithoutState ?? 0,
 
             // Prefer the longest log: a member that restarted without its state does not know the voters.
             MissingVoters = leader is not null ? null
                 : reporting.OrderByDescending(static m => m.Status.LogEnd).Select(static m => m.MissingVoters).FirstOrDefault(static m => m is not null),
             AbsentVoters = AbsentVotersOf(id, voters, reporting, nodes),
             IsStored = known.Exists(static g => g.Role == GroupRole.Voter) && known.TrueForAll(static g => g.Role != GroupRole.Voter || g.Persistence?.Disk is not null),
-            Committed = furthest?.Status.Committed.Value,
+            Committed = mostCommitted?.Status.Committed.Value,
             Rate = best?.Node.Samples.RateOf(s => s.Group(id)?.Committed.Value),
             WriteTime = WriteTimeOf(id, reporting),
             Items = (best?.Status ?? known.FirstOrDefault())?.Items,

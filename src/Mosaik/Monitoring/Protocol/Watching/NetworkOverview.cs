@@ -15,7 +15,7 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
 {
     /// <summary>The name of the watcher's node.</summary>
-    public string SeenFrom { get; init; } = "";
+    public string WatcherName { get; init; } = "";
 
     public IReadOnlyList<NodeView> Nodes { get; init; } = [];
 
@@ -30,7 +30,7 @@ internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
     public IReadOnlyList<EventView> Events { get; init; } = [];
 
     /// <summary>The events for display, in which simultaneous events for several groups or streams are combined.</summary>
-    public IReadOnlyList<EventView> Digest { get; init; } = [];
+    public IReadOnlyList<EventView> MergedEvents { get; init; } = [];
 
     /// <summary>The connection faults that the responsive nodes and the watcher currently report.</summary>
     public IReadOnlyList<FaultView> Faults { get; init; } = [];
@@ -246,7 +246,7 @@ internal sealed record GroupView(GroupId Id, string Name)
     public int Quorum { get; init; }
 
     /// <summary>The number of voters that have restarted without their state.</summary>
-    public int WithoutState { get; init; }
+    public int VotersWithoutState { get; init; }
 
     /// <summary>A member's explanation of the missing quorum. Null if there is a quorum or no member reports this.</summary>
     public string? MissingVoters { get; init; }

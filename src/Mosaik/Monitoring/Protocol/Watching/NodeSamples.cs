@@ -28,7 +28,7 @@ internal sealed class NodeSamples
         }
         else if (report.Details?.Events is [.., var last])
         {
-            LastEvent = last.Serial;
+            LastEvent = last.Sequence;
         }
 
         if (_samples.Count == MaxSamples)

@@ -35,7 +35,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         return (name, id) => name.Length == 0 ? id : duplicates.Contains(name) ? $"{name}-{id[..4]}" : name;
     }
 
-    public DateTimeOffset ClockAt(TimeSpan time) => epoch + time;
+    public DateTimeOffset ToWallClock(TimeSpan time) => epoch + time;
 
     /// <summary>Returns the first reported name, or else the name that the user has supplied, or else an empty string.</summary>
     public string NameOf(UniqueId? id, IEnumerable<string?> reported) =>
@@ -44,7 +44,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     /// <summary>Returns a node's state according to the watcher's own polling.</summary>
     public NodeState StateOf(PeerObservation observation, NodeSamples samples) => observation.Reachability switch
     {
-        { } reach when reach.OutageAt(now) is not null => NodeState.Unresponsive,
+        { } reachability when reachability.OutageAt(now) is not null => NodeState.Unresponsive,
         { HasNoStatus: true } => NodeState.UpWithoutStatus,
         { RespondedAt: not null } when samples.Newest is not null => NodeState.Up,
         _ => NodeState.Unknown,
@@ -52,7 +52,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
 
     /// <summary>Whether a graceful departure of the node was reported, and the watcher has received nothing from the node since.</summary>
     public bool HasLeft(ObservedNode node, EventAggregator events) => events.LastOf(NodeEventKind.Left, node.Id) + Margin is { } at
-        && (node.PeerObservation.Reachability?.RespondedAt is { } respondedAt ? at > respondedAt : ClockAt(at) > node.Entry.UpdatedAt);
+        && (node.PeerObservation.Reachability?.RespondedAt is { } respondedAt ? at > respondedAt : ToWallClock(at) > node.Entry.UpdatedAt);
 
     /// <summary>Completes the views of the nodes. Omits nodes that have left, and crashed nodes that a new process has replaced.</summary>
     /// <param name="listed">
@@ -69,12 +69,12 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             : node);
         nodes.RemoveAll(node => node.View.State == NodeState.Unresponsive && HasLeft(node, events));
         var successors = nodes.FindAll(static node => node.View.State is NodeState.Up or NodeState.UpWithoutStatus);
-        foreach (var dead in nodes.FindAll(static node => node.View.State == NodeState.Unresponsive))
+        foreach (var crashed in nodes.FindAll(static node => node.View.State == NodeState.Unresponsive))
         {
-            if (successors.Find(node => Replaces(node, dead, names)) is not { } successor)
+            if (successors.Find(node => Replaces(node, crashed, names)) is not { } successor)
                 continue;
             successors.Remove(successor);
-            nodes.Remove(dead);
+            nodes.Remove(crashed);
         }
 
         var tags = nodes.SelectMany(static node => node.Samples.Newest?.Status.Details?.Tags ?? []).ToLookup(static tag => tag.Id, static tag => tag.Name);
@@ -109,7 +109,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
                where contact.State == PeerProbeState.Unresponsive
                    ? to.View.State is NodeState.Unresponsive or NodeState.UnreachableFromWatcher || to.PeerObservation.Reachability?.RespondedAt > reported.At + Margin
                    : to.View.State != NodeState.Unresponsive
-               select new PathView(reported.From, to.Id, contact.State) { Rtt = contact.Rtt, Since = ClockAt(reported.At), Reason = contact.Reason },
+               select new PathView(reported.From, to.Id, contact.State) { Rtt = contact.Rtt, Since = ToWallClock(reported.At), Reason = contact.Reason },
         ];
     }
 
@@ -125,26 +125,26 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         select (node.Id, contact, sample.At - contact.Age);
 
     /// <summary>
-    /// Whether <paramref name="node"/> appears to be the crashed node <paramref name="dead"/>, restarted with a new identity. The new node
+    /// Whether <paramref name="node"/> appears to be the crashed node <paramref name="crashed"/>, restarted with a new identity. The new node
     /// must have started after the crashed node was last seen, and must have the same tags, groups, streams and name. If the crashed node's
     /// name is unknown, the two nodes must share at least one tag, group, stream or address.
     /// </summary>
-    private bool Replaces(ObservedNode node, ObservedNode dead, IReadOnlyDictionary<PeerId, string> names)
+    private bool Replaces(ObservedNode node, ObservedNode crashed, IReadOnlyDictionary<PeerId, string> names)
     {
-        var (entry, old) = (node.Entry, dead.Entry);
-        if (entry.StartedAt <= old.UpdatedAt || node.Current?.Status.Uptime > now - dead.PeerObservation.Reachability?.RespondedAt
+        var (entry, old) = (node.Entry, crashed.Entry);
+        if (entry.StartedAt <= old.UpdatedAt || node.Current?.Status.Uptime > now - crashed.PeerObservation.Reachability?.RespondedAt
             || !entry.Tags.SetEquals(old.Tags) || !entry.Groups.SetEquals(old.Groups) || !entry.Streams.SetEquals(old.Streams))
             return false;
-        if (node.Current?.Status.Groups.Any(group => group.Persistence?.Voters is { } voters && voters.Contains(node.Id) && voters.Contains(dead.Id)) == true)
+        if (node.Current?.Status.Groups.Any(group => group.Persistence?.Voters is { } voters && voters.Contains(node.Id) && voters.Contains(crashed.Id)) == true)
             return false;
-        return names.TryGetValue(dead.Id, out var name)
+        return names.TryGetValue(crashed.Id, out var name)
             ? name == names.GetValueOrDefault(node.Id)
             : old.Tags.Count + old.Groups.Count + old.Streams.Count > 0 || entry.Address.EndPoints.Intersect(old.Address.EndPoints).Any();
     }
 
     private NodeView Complete(ObservedNode node, EventAggregator events)
     {
-        var ((entry, reach, path, rtt), current) = (node.PeerObservation, node.Current?.Status);
+        var ((entry, reachability, path, rtt), current) = (node.PeerObservation, node.Current?.Status);
         var view = node.View with
         {
             Address = entry.Address.EndPoints.OrderBy(static e => e.Address.GetAddressBytes().Length).FirstOrDefault()?.ToString(),
@@ -152,7 +152,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
             Configuration = node.Samples.Newest?.Status.Details?.Configuration,
             Version = node.Samples.Newest?.Status.Version,
         };
-        if (reach?.OutageAt(now) is not { } reason)
+        if (reachability?.OutageAt(now) is not { } reason)
         {
             return view with
             {
@@ -167,9 +167,9 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
 
         // If the node was already down when monitoring started, estimate the start of the outage. Prefer the time at which another node
         // reported the outage, and fall back to the last update of the node's peer entry.
-        var since = ClockAt(reach.PendingSince ?? now);
-        if (reach.RespondedAt is null && entry.UpdatedAt < since)
-            since = events.LastOf(NodeEventKind.Silent, node.Id) is { } noticed && ClockAt(noticed) is var at && at > entry.UpdatedAt && at < since ? at : entry.UpdatedAt;
+        var since = ToWallClock(reachability.PendingSince ?? now);
+        if (reachability.RespondedAt is null && entry.UpdatedAt < since)
+            since = events.LastOf(NodeEventKind.Silent, node.Id) is { } noticed && ToWallClock(noticed) is var at && at > entry.UpdatedAt && at < since ? at : entry.UpdatedAt;
         return view with { Outage = (since, reason) };
     }
 }

@@ -5,7 +5,7 @@ internal sealed class TimeSeriesHistory
 {
     public const int Points = 120;
 
-    public static readonly TimeSpan Step = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan SampleInterval = TimeSpan.FromSeconds(5);
 
     private Dictionary<string, Queue<double?>> _series = new(StringComparer.Ordinal);
     private TimeSpan? _lastAt;
@@ -16,9 +16,9 @@ internal sealed class TimeSeriesHistory
     /// </summary>
     public void Add(NetworkOverview overview, TimeSpan now)
     {
-        if (now - _lastAt < Step || (_lastAt is null && !overview.IsSettled))
+        if (now - _lastAt < SampleInterval || (_lastAt is null && !overview.IsSettled))
             return;
-        _lastAt = _lastAt is { } last && now - last < 2 * Step ? last + Step : now;
+        _lastAt = _lastAt is { } last && now - last < 2 * SampleInterval ? last + SampleInterval : now;
         var updated = new Dictionary<string, Queue<double?>>(StringComparer.Ordinal);
         foreach (var (key, value) in ValuesOf(overview))
         {

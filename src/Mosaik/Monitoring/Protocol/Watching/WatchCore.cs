@@ -82,7 +82,7 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
         var reports = nodes.Where(node => node.Id != self).Select(static node => node.Current).Append(SamplesOf(self).Newest).OfType<Sample>();
         var overview = new NetworkOverview(network, _epoch + now)
         {
-            SeenFrom = selfName,
+            WatcherName = selfName,
             Nodes = [.. nodes.Select(static node => node.View)],
             Paths = paths,
             Streams = StreamViewBuilder.Build(nodes, builder),
@@ -97,7 +97,7 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
         };
         var events = _events.Read(overview, _epoch);
         overview = overview with { Events = events.FindAll(static item => !item.IsTransient), TransientEvents = events.FindAll(static item => item.IsTransient) };
-        overview = overview with { Digest = _events.Merge(overview), Health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_last?.Health) };
+        overview = overview with { MergedEvents = _events.Merge(overview), Health = HealthAnalyzer.Analyze(overview).WithStartTimesFrom(_last?.Health) };
         var lastProblem = overview.Events.FirstOrDefault(static item => item.Level > Level.Healthy)?.At;
         var healthySince = overview.Health.Level > Level.Healthy ? overview.At : _last?.HealthySince;
         _last = overview with { HealthySince = healthySince is null || lastProblem > healthySince ? lastProblem : healthySince };

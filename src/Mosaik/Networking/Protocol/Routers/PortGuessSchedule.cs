@@ -32,7 +32,7 @@ internal sealed class PortGuessSchedule(PeerId self)
     /// <summary>Returns the direct path last found to a peer, or null.</summary>
     public IPEndPoint? PathTo(PeerId peer) => _peers.GetValueOrDefault(peer)?.Path;
 
-    /// <summary>Starts an outbound attempt if one is due. The caller must then call <see cref="End"/>.</summary>
+    /// <summary>Starts an outbound attempt if one is due. The caller must then call <see cref="CompleteAttempt"/>.</summary>
     /// <returns>The round number for the offer, or null if no attempt is due.</returns>
     public byte? TryDial(TimeSpan now, PeerId peer)
     {
@@ -43,7 +43,7 @@ internal sealed class PortGuessSchedule(PeerId self)
     }
 
     /// <summary>
-    /// Tries to accept a peer's attempt. On success, the caller must call <see cref="End"/>. If both nodes start an attempt simultaneously,
+    /// Tries to accept a peer's attempt. On success, the caller must call <see cref="CompleteAttempt"/>. If both nodes start an attempt simultaneously,
     /// the node with the greater id accepts.
     /// </summary>
     public bool TryAccept(TimeSpan now, PeerId peer)
@@ -57,7 +57,7 @@ internal sealed class PortGuessSchedule(PeerId self)
     public void OnFound(PeerId peer, IPEndPoint path) => GetOrAddEntry(peer).Path = path;
 
     /// <summary>Records the outcome of an attempt, and schedules the cooldown and the next attempt.</summary>
-    public void End(TimeSpan now, PeerId peer, bool isDialler, GuessOutcome outcome, int sentDatagrams)
+    public void CompleteAttempt(TimeSpan now, PeerId peer, bool isDialler, GuessOutcome outcome, int sentDatagrams)
     {
         if (isDialler)
             _dialled = null;

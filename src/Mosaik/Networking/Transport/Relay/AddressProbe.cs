@@ -37,9 +37,9 @@ internal sealed class AddressProbe(TransportOptions options)
         {
             foreach (var transaction in _pending)
             {
-                if (!StunBinding.TryReadResponse(datagram.Span, transaction.Id, out var seen))
+                if (!StunBinding.TryReadResponse(datagram.Span, transaction.Id, out var observed))
                     continue;
-                transaction.Seen = seen;
+                transaction.ObservedAddress = observed;
                 transaction.Answered.Set();
                 return;
             }
@@ -65,13 +65,13 @@ internal sealed class AddressProbe(TransportOptions options)
         {
             var request = new byte[StunBinding.RequestLength];
             StunBinding.WriteRequest(request, id);
-            for (var i = 0; i < Tries && transaction.Seen is null; i++)
+            for (var i = 0; i < Tries && transaction.ObservedAddress is null; i++)
             {
                 endpoint.SendForeignDatagram(new IPEndPoint(address, port), request);
                 await transaction.Answered.WaitAsync(StunTimeout, stop).ConfigureAwait(false);
             }
 
-            return transaction.Seen;
+            return transaction.ObservedAddress;
         }
         finally
         {
@@ -126,16 +126,16 @@ internal sealed class AddressProbe(TransportOptions options)
 
     private sealed class StunTransaction(byte[] id, Signal answered)
     {
-        private IPEndPoint? _seen;
+        private IPEndPoint? _observedAddress;
 
         public byte[] Id => id;
 
         public Signal Answered => answered;
 
-        public IPEndPoint? Seen
+        public IPEndPoint? ObservedAddress
         {
-            get => Volatile.Read(ref _seen);
-            set => Volatile.Write(ref _seen, value);
+            get => Volatile.Read(ref _observedAddress);
+            set => Volatile.Write(ref _observedAddress, value);
         }
     }
 }

@@ -28,7 +28,7 @@ internal sealed class PathMigrator(
     ILogger logger)
 {
     /// <summary>The number of consecutive unanswered probes after which a path is considered unresponsive.</summary>
-    private const int SilentProbes = 3;
+    private const int MaxUnansweredProbes = 3;
 
     /// <summary>The interval at which a relayed connection checks for new addresses.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
@@ -77,9 +77,9 @@ internal sealed class PathMigrator(
                     (last, _pathStartedAt) = (remote, options.TimeProvider.GetElapsedTime(_epoch));
                 }
 
-                var isSilent = connection.UnansweredProbes >= SilentProbes;
+                var isSilent = connection.UnansweredProbes >= MaxUnansweredProbes;
                 if (!isSilent && remote is not RelayEndPoint)
-                    await connection.WaitSilentAsync(SilentProbes, stop).ConfigureAwait(false);
+                    await connection.WaitSilentAsync(MaxUnansweredProbes, stop).ConfigureAwait(false);
                 else
                     await TryNextPathAsync(isSilent, stop).ConfigureAwait(false);
             }

@@ -58,7 +58,7 @@ internal sealed class NatTraverser : IAsyncDisposable
     /// <summary>Starts address discovery and port mapping.</summary>
     public void Start()
     {
-        _tasks.Start(() => _finder.RunAsync(OnAnswers, _stop.Token));
+        _tasks.Start(() => _finder.RunAsync(OnAddressesObserved, _stop.Token));
         if (_mapper is not null)
             _tasks.Start(() => _mapper.RunAsync(_stop.Token, _abort.Token));
     }
@@ -92,7 +92,7 @@ internal sealed class NatTraverser : IAsyncDisposable
 
     private static bool IsIpv4(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork;
 
-    private void OnAnswers(IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)> answers)
+    private void OnAddressesObserved(IReadOnlyList<(IPEndPoint Observed, IPAddress? Observer)> answers)
     {
         var observation = NatObservation.Of(answers, _transport.LocalAddresses, _mapper?.Mapped);
         Volatile.Write(ref _observation, observation);

@@ -142,7 +142,7 @@ internal sealed class PortGuesser(
             lock (_lock)
             {
                 _attempts.Remove(attempt);
-                _schedule.End(Now, peer, isDialler, outcome, attempt.Sent);
+                _schedule.CompleteAttempt(Now, peer, isDialler, outcome, attempt.Sent);
             }
 
             RouterLog.Guessed(logger, peer, outcome, attempt.Sent);

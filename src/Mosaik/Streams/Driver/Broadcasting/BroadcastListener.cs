@@ -76,12 +76,12 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDis
     /// <inheritdoc/>
     public IDatumCodec<Speech<T>> CodecOf(PeerId producer)
     {
-        _participants.OnListed(producer); // called once when a peer appears, and again if it restarts
+        _participants.OnAdvertised(producer); // called once when a peer appears, and again if it restarts
         return new Decoder(this, producer, _codec);
     }
 
     /// <inheritdoc/>
-    public IBackChannel OnConnected(Link link, Signal wake) => _router.AddInlet(link, wake);
+    public IBackChannel OnConnected(Link link, Signal wake) => _router.AddReceivingLink(link, wake);
 
     /// <inheritdoc/>
     public Speech<T> CreateDisconnectMarker(PeerId producer) => new(producer, null) { IsDisconnect = true };

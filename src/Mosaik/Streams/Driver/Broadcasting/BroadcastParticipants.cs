@@ -19,22 +19,22 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     /// <summary>
     /// Whether the node is still waiting for its first catalog, from a seed node or a discovered peer. Always false after the join period.
     /// </summary>
-    public bool AwaitsFirstContact => context.Now < JoinDeadline && Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
+    public bool IsAwaitingFirstCatalog => context.Now < JoinDeadline && Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
 
     /// <summary>Whether the node has seed nodes and has reached none of them.</summary>
     public bool IsIsolated => Contacts.SinceFirstContact is null && Contacts.TimeLeft() != TimeSpan.Zero;
 
-    private InitialSyncTracker Contacts => context.Discovery.Driver.Contacts;
+    private InitialSyncTracker Contacts => context.Discovery.Driver.InitialSync;
 
     /// <summary>Called when a peer starts to advertise the broadcast, or restarts.</summary>
-    public void OnListed(PeerId peer)
+    public void OnAdvertised(PeerId peer)
     {
-        var listed = Listed().ToHashSet();
+        var advertising = GetAdvertisingPeers().ToHashSet();
         lock (_lock)
         {
             foreach (var (id, entry) in _entries)
             {
-                if (entry.Connections == 0 && !listed.Contains(id))
+                if (entry.Connections == 0 && !advertising.Contains(id))
                     _entries.Remove(id);
             }
 
@@ -73,11 +73,11 @@ internal sealed class BroadcastParticipants(StreamContext context, StreamId stre
     /// </summary>
     public List<PeerId> Unreachable() => FindDisconnected(entry => !entry.HasLeft && (entry.HasConnected || context.Now >= entry.ExpectedUntil));
 
-    private IEnumerable<PeerId> Listed() => context.Discovery.Catalog.PeersOf(stream).Select(static peer => peer.Id);
+    private IEnumerable<PeerId> GetAdvertisingPeers() => context.Discovery.Catalog.PeersOf(stream).Select(static peer => peer.Id);
 
     private List<PeerId> FindDisconnected(Func<Entry, bool> predicate)
     {
-        List<PeerId> absent = [.. Listed()];
+        List<PeerId> absent = [.. GetAdvertisingPeers()];
         lock (_lock)
             absent.RemoveAll(peer => peer == context.LocalId || GetOrAddEntry(peer) is not { Connections: 0 } entry || !predicate(entry));
 

@@ -98,7 +98,7 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
         lock (_lock)
         {
             _core.Open(_context.Now, isAddressable ? link.RemoteId : default(PeerId?)).ForEach(preamble.Enqueue);
-            return new Connection(this, _router.AddOutlet(link, backlog, isAddressable));
+            return new Connection(this, _router.AddSendingLink(link, backlog, isAddressable));
         }
     }
 
@@ -137,25 +137,25 @@ internal sealed class BroadcastSender<T> : IConnectionFraming, IDatumCodec<byte[
             return _core.Close(isComplete);
     }
 
-    private sealed class Connection(BroadcastSender<T> sender, Router.Outlet outlet) : IFramedConnection
+    private sealed class Connection(BroadcastSender<T> sender, Router.SendingLink sending) : IFramedConnection
     {
         private bool _isConnected;
 
         public void OnConnected()
         {
             _isConnected = true;
-            sender._participants.OnConnected(outlet.Link.RemoteId);
+            sender._participants.OnConnected(sending.Link.RemoteId);
         }
 
-        public void OnMessage(ReadOnlySpan<byte> message) => sender._router.OnMessage(outlet, message);
+        public void OnMessage(ReadOnlySpan<byte> message) => sender._router.OnMessage(sending, message);
 
-        public byte[] Close(bool hasWithdrawn) => sender.Close(isComplete: outlet.IsAddressable && !hasWithdrawn);
+        public byte[] Close(bool hasDiscardedMessages) => sender.Close(isComplete: sending.IsAddressable && !hasDiscardedMessages);
 
         public void OnEnded(CloseCode? remoteCode)
         {
-            sender._router.Remove(outlet);
+            sender._router.Remove(sending);
             if (_isConnected)
-                sender._participants.OnDisconnected(outlet.Link.RemoteId, hasLeft: remoteCode is not null);
+                sender._participants.OnDisconnected(sending.Link.RemoteId, hasLeft: remoteCode is not null);
         }
     }
 }

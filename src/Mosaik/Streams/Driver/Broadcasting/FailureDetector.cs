@@ -12,7 +12,7 @@ namespace Mosaik.Streams.Driver.Broadcasting;
 internal sealed class FailureDetector(StreamContext context)
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<PeerId, (PeerHealthCore Core, List<Watched> Links)> _peers = [];
+    private readonly Dictionary<PeerId, (PeerHealthCore Core, List<WatchedLink> Links)> _peers = [];
 
     /// <summary>
     /// Returns a peer's health, and probes the peer if it is silent. Call this at least once per second while waiting for the peer.
@@ -43,7 +43,7 @@ internal sealed class FailureDetector(StreamContext context)
         {
             if (!_peers.TryGetValue(link.RemoteId, out var state))
                 _peers.Add(link.RemoteId, state = (new PeerHealthCore(), []));
-            state.Links.Add(new Watched(link, probe));
+            state.Links.Add(new WatchedLink(link, probe));
         }
     }
 
@@ -58,7 +58,7 @@ internal sealed class FailureDetector(StreamContext context)
         }
     }
 
-    private sealed class Watched(Link link, Action? probe)
+    private sealed class WatchedLink(Link link, Action? probe)
     {
         private long _counted;
 

@@ -14,7 +14,7 @@ internal interface ILingering
     ValueTask LingerAsync(TimeSpan limit);
 
     /// <summary>Stops lingering, and logs a warning if messages were not delivered.</summary>
-    void End();
+    void StopLingering();
 
     /// <summary>Closes the broadcast's producer, so that the broadcast name can be used again.</summary>
     void Release();

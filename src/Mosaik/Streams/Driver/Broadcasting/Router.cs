@@ -21,8 +21,8 @@ internal sealed class Router
 
     private readonly Lock _lock = new();
     private readonly StreamContext _context;
-    private readonly List<Outlet> _outlets = [];
-    private readonly List<Inlet> _inlets = [];
+    private readonly List<SendingLink> _sendingLinks = [];
+    private readonly List<ReceivingLink> _receivingLinks = [];
     private readonly PriorityQueue<Completion, ulong> _waiters = new();
     private readonly SubscriberCore? _subscriber;
     private readonly ITimer? _timer;
@@ -73,10 +73,10 @@ internal sealed class Router
         List<Backlog> recipients = [];
         lock (_lock)
         {
-            foreach (var outlet in _outlets)
+            foreach (var sending in _sendingLinks)
             {
-                if (!outlet.IsAddressable || peers.Contains(outlet.Link.RemoteId))
-                    recipients.Add(outlet.Backlog);
+                if (!sending.IsAddressable || peers.Contains(sending.Link.RemoteId))
+                    recipients.Add(sending.Backlog);
             }
         }
 
@@ -84,64 +84,64 @@ internal sealed class Router
     }
 
     /// <summary>Returns the backlogs of the peers that may subscribe to one of the topics.</summary>
-    public List<Backlog> RecipientsOf(ReadOnlySpan<Topic> topics) => Select(topics, static outlet => outlet.Backlog);
+    public List<Backlog> RecipientsOf(ReadOnlySpan<Topic> topics) => Select(topics, static sending => sending.Backlog);
 
     /// <summary>
     /// Returns the connected peers that may subscribe to the topic. <c>IsLikely</c> is true if a peer's last known subscriptions include
     /// the topic.
     /// </summary>
     public List<(PeerId Peer, bool IsLikely)> SubscribersOf(Topic topic) =>
-        Select([topic], outlet => (outlet.Link.RemoteId, outlet.Route.WasSubscribed([topic])));
+        Select([topic], sending => (sending.Link.RemoteId, sending.Route.WasSubscribed([topic])));
 
-    public Outlet AddOutlet(Link link, Backlog backlog, bool isAddressable)
+    public SendingLink AddSendingLink(Link link, Backlog backlog, bool isAddressable)
     {
-        var outlet = new Outlet(link, backlog, isAddressable, new RouteCore());
+        var sending = new SendingLink(link, backlog, isAddressable, new RouteCore());
         lock (_lock)
-            _outlets.Add(outlet);
+            _sendingLinks.Add(sending);
         _context.FailureDetector.Add(link, probe: null);
-        return outlet;
+        return sending;
     }
 
-    public void Remove(Outlet outlet)
+    public void Remove(SendingLink sending)
     {
         lock (_lock)
-            _outlets.Remove(outlet);
-        _context.FailureDetector.Remove(outlet.Link);
+            _sendingLinks.Remove(sending);
+        _context.FailureDetector.Remove(sending.Link);
     }
 
     /// <summary>Registers this node's connection to a sender.</summary>
-    public IBackChannel AddInlet(Link link, Signal wake)
+    public IBackChannel AddReceivingLink(Link link, Signal wake)
     {
-        Inlet inlet;
+        ReceivingLink receiving;
         lock (_lock)
         {
-            _inlets.Add(inlet = new Inlet(this, link, wake, _subscriber?.Open()));
+            _receivingLinks.Add(receiving = new ReceivingLink(this, link, wake, _subscriber?.Open()));
             ApplyEffects();
         }
 
-        _context.FailureDetector.Add(link, inlet.Probe);
-        return inlet;
+        _context.FailureDetector.Add(link, receiving.Probe);
+        return receiving;
     }
 
     /// <summary>Handles a control message. Unknown message kinds are ignored, so that later releases can add more.</summary>
-    public void OnMessage(Outlet outlet, ReadOnlySpan<byte> bytes)
+    public void OnMessage(SendingLink sending, ReadOnlySpan<byte> bytes)
     {
-        if (_subscriber is null || !outlet.IsAddressable || ControlMessage.Decode(bytes) is not { Kind: not ControlKind.Probe } message)
+        if (_subscriber is null || !sending.IsAddressable || ControlMessage.Decode(bytes) is not { Kind: not ControlKind.Probe } message)
             return;
         lock (_lock)
         {
             var now = _context.Now;
             if (message.Kind == ControlKind.Update)
             {
-                outlet.Route.OnUpdate(message);
+                sending.Route.OnUpdate(message);
             }
             else if (message.Kind == ControlKind.Grant)
             {
-                outlet.Route.OnGrant(message, now);
+                sending.Route.OnGrant(message, now);
             }
-            else if (_inlets.FindLast(inlet => inlet.Link.RemoteId == outlet.Link.RemoteId) is { Feed: { } feed })
+            else if (_receivingLinks.FindLast(receiving => receiving.Link.RemoteId == sending.Link.RemoteId) is { SenderSession: { } session })
             {
-                _subscriber.OnMessage(feed, message, now);
+                _subscriber.OnMessage(session, message, now);
             }
 
             ApplyEffects();
@@ -160,16 +160,16 @@ internal sealed class Router
         }
     }
 
-    private List<TResult> Select<TResult>(ReadOnlySpan<Topic> topics, Func<Outlet, TResult> select)
+    private List<TResult> Select<TResult>(ReadOnlySpan<Topic> topics, Func<SendingLink, TResult> select)
     {
         List<TResult> selected = [];
         lock (_lock)
         {
             var now = _context.Now;
-            foreach (var outlet in _outlets)
+            foreach (var sending in _sendingLinks)
             {
-                if (outlet.Route.MustSend(topics, now))
-                    selected.Add(select(outlet));
+                if (sending.Route.MustSend(topics, now))
+                    selected.Add(select(sending));
             }
 
             var wasIdle = now >= _activeUntil;
@@ -194,7 +194,7 @@ internal sealed class Router
     private void Renew(TimeSpan now)
     {
         if (now < _activeUntil)
-            _outlets.ForEach(outlet => outlet.Route.Renew(now));
+            _sendingLinks.ForEach(sending => sending.Route.Renew(now));
         ApplyEffects();
     }
 
@@ -206,16 +206,16 @@ internal sealed class Router
     {
         if (_subscriber is null || _isClosed)
             return;
-        foreach (var inlet in _inlets)
+        foreach (var receiving in _receivingLinks)
         {
-            if (inlet.Feed?.HasMessage == true)
-                inlet.Wake.Set();
+            if (receiving.SenderSession?.HasMessage == true)
+                receiving.Wake.Set();
         }
 
-        foreach (var outlet in _outlets)
+        foreach (var sending in _sendingLinks)
         {
-            if (outlet.Route.HasMessage)
-                _inlets.FindLast(inlet => inlet.Link.RemoteId == outlet.Link.RemoteId)?.Wake.Set();
+            if (sending.Route.HasMessage)
+                _receivingLinks.FindLast(receiving => receiving.Link.RemoteId == sending.Link.RemoteId)?.Wake.Set();
         }
 
         while (_waiters.TryPeek(out _, out var version) && version <= _subscriber.Confirmed)
@@ -224,33 +224,33 @@ internal sealed class Router
             _isTicking = _timer?.Change(Tick, Timeout.InfiniteTimeSpan) == true;
     }
 
-    private ControlMessage? TakeMessage(Inlet inlet)
+    private ControlMessage? TakeMessage(ReceivingLink receiving)
     {
         lock (_lock)
         {
-            return inlet.Feed is null ? null
-                : _outlets.Find(outlet => outlet.Route.HasMessage && outlet.Link.RemoteId == inlet.Link.RemoteId)?.Route.TakeMessage(_context.Now)
-                    ?? Subscriber.TakeMessage(inlet.Feed);
+            return receiving.SenderSession is null ? null
+                : _sendingLinks.Find(sending => sending.Route.HasMessage && sending.Link.RemoteId == receiving.Link.RemoteId)?.Route.TakeMessage(_context.Now)
+                    ?? Subscriber.TakeMessage(receiving.SenderSession);
         }
     }
 
-    private void Remove(Inlet inlet)
+    private void Remove(ReceivingLink receiving)
     {
-        _context.FailureDetector.Remove(inlet.Link);
+        _context.FailureDetector.Remove(receiving.Link);
         lock (_lock)
         {
-            _inlets.Remove(inlet);
-            if (inlet.Feed is { } feed)
-                Subscriber.Close(feed, _context.Now);
+            _receivingLinks.Remove(receiving);
+            if (receiving.SenderSession is { } session)
+                Subscriber.Close(session, _context.Now);
             ApplyEffects();
         }
     }
 
     /// <summary>A connection on which this node sends.</summary>
-    internal sealed record Outlet(Link Link, Backlog Backlog, bool IsAddressable, RouteCore Route);
+    internal sealed record SendingLink(Link Link, Backlog Backlog, bool IsAddressable, RouteCore Route);
 
     /// <summary>A connection on which this node listens. Its reverse direction carries the control messages for that peer.</summary>
-    private sealed class Inlet(Router router, Link link, Signal wake, SubscriberCore.Feed? feed) : IBackChannel
+    private sealed class ReceivingLink(Router router, Link link, Signal wake, SubscriberCore.SenderSession? session) : IBackChannel
     {
         private int _isProbePending;
 
@@ -258,7 +258,7 @@ internal sealed class Router
 
         public Signal Wake => wake;
 
-        public SubscriberCore.Feed? Feed => feed;
+        public SubscriberCore.SenderSession? SenderSession => session;
 
         public void Probe()
         {

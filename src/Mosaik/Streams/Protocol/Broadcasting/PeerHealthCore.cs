@@ -16,7 +16,7 @@ internal sealed class PeerHealthCore
     /// <summary>
     /// The maximum silence that one sampling interval can contribute. A longer interval may mean that this node was paused, not the peer.
     /// </summary>
-    private static readonly TimeSpan MaxStep = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxSilencePerSample = TimeSpan.FromSeconds(1);
 
     private TimeSpan? _sampledAt;
     private TimeSpan _silence, _probeAt, _windowEndsAt, _bulkUntil;
@@ -34,7 +34,7 @@ internal sealed class PeerHealthCore
         if (bytes > 0)
             (_silence, _probeAt) = (TimeSpan.Zero, now + ProbeInterval);
         else if (elapsed is { } step)
-            _silence += step < MaxStep ? step : MaxStep;
+            _silence += step < MaxSilencePerSample ? step : MaxSilencePerSample;
         shouldProbe = now >= _probeAt;
         if (shouldProbe)
             _probeAt = now + ProbeInterval;

@@ -21,7 +21,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     private readonly Dictionary<Topic, (int Count, ulong Version)> _topics = [];
     private readonly Dictionary<ushort, ulong> _words = [];
     private readonly Queue<(ulong Version, TimeSpan At)> _unconfirmed = [];
-    private readonly List<Feed> _feeds = [];
+    private readonly List<SenderSession> _senders = [];
     private ulong _lastEpoch = lastEpoch;
     private ulong _version = 1;
 
@@ -29,7 +29,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     public ulong Confirmed { get; private set; } = 1;
 
     /// <summary>Whether <see cref="OnTick"/> has anything to do.</summary>
-    public bool NeedsTicks => _unconfirmed.Count > 0 || _feeds.Exists(static feed => feed.Changed.Count > 0);
+    public bool NeedsTicks => _unconfirmed.Count > 0 || _senders.Exists(static sender => sender.ChangedWords.Count > 0);
 
     /// <summary>
     /// Increments a topic's reference count. Returns the version that <see cref="Confirmed"/> must reach before the subscription is in
@@ -42,12 +42,12 @@ internal sealed class SubscriberCore(ulong lastEpoch)
             entry.Version = ++_version;
             _unconfirmed.Enqueue((_version, now));
             SetWord(topic.Word, _words.GetValueOrDefault(topic.Word) | topic.Bit);
-            foreach (var feed in _feeds)
-                feed.IsDue |= now < feed.LeaseUntil;
+            foreach (var sender in _senders)
+                sender.IsUpdateDue |= now < sender.LeaseUntil;
         }
 
         _topics[topic] = (entry.Count + 1, entry.Version);
-        Advance(now);
+        AdvanceConfirmed(now);
         return entry.Version;
     }
 
@@ -66,62 +66,62 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     }
 
     /// <summary>Registers a connection to a sender, and schedules the whole bitmap to be sent on it.</summary>
-    public Feed Open()
+    public SenderSession Open()
     {
-        var feed = new Feed(unchecked(++_lastEpoch), [.. _words.Keys]);
-        _feeds.Add(feed);
-        return feed;
+        var sender = new SenderSession(unchecked(++_lastEpoch), [.. _words.Keys]);
+        _senders.Add(sender);
+        return sender;
     }
 
     /// <summary>
     /// Removes a closed connection, including its lease. This is safe because the sender's next connection starts without a lease and
     /// replays the skipped messages.
     /// </summary>
-    public void Close(Feed feed, TimeSpan now)
+    public void Close(SenderSession sender, TimeSpan now)
     {
-        _feeds.Remove(feed);
-        Advance(now);
+        _senders.Remove(sender);
+        AdvanceConfirmed(now);
     }
 
     /// <summary>Handles an acknowledgement or a lease request from a sender.</summary>
-    public void OnMessage(Feed feed, ControlMessage message, TimeSpan now)
+    public void OnMessage(SenderSession sender, ControlMessage message, TimeSpan now)
     {
-        if (message.Epoch != feed.Epoch)
+        if (message.Epoch != sender.Epoch)
             return;
         if (message.Kind == ControlKind.Request)
-            (feed.LeaseUntil, feed.Request, feed.IsDue) = (now + HoldTime, message.Value, feed.IsDue || feed.Changed.Count > 0);
+            (sender.LeaseUntil, sender.Request, sender.IsUpdateDue) = (now + HoldTime, message.Value, sender.IsUpdateDue || sender.ChangedWords.Count > 0);
         else if (message.Value <= _version)
-            feed.Acknowledged = Math.Max(feed.Acknowledged, message.Value);
-        Advance(now);
+            sender.Acknowledged = Math.Max(sender.Acknowledged, message.Value);
+        AdvanceConfirmed(now);
     }
 
     /// <summary>Schedules the non-urgent bitmap changes for sending, and expires leases.</summary>
     public void OnTick(TimeSpan now)
     {
-        foreach (var feed in _feeds)
-            feed.IsDue |= feed.Changed.Count > 0;
-        Advance(now);
+        foreach (var sender in _senders)
+            sender.IsUpdateDue |= sender.ChangedWords.Count > 0;
+        AdvanceConfirmed(now);
     }
 
     /// <summary>
     /// Dequeues the next control message for a sender, or returns null. A lease is granted only after all bitmap changes made before the
     /// lease request have been sent.
     /// </summary>
-    public ControlMessage? TakeMessage(Feed feed)
+    public ControlMessage? TakeMessage(SenderSession sender)
     {
-        if (feed.IsDue)
+        if (sender.IsUpdateDue)
         {
-            (ushort Index, ulong Bits)[] words = [.. feed.Changed.Take(ControlMessage.MaxWords).Select(index => (index, _words.GetValueOrDefault(index)))];
+            (ushort Index, ulong Bits)[] words = [.. sender.ChangedWords.Take(ControlMessage.MaxWords).Select(index => (index, _words.GetValueOrDefault(index)))];
             foreach (var (index, _) in words)
-                feed.Changed.Remove(index);
-            feed.IsDue = feed.Changed.Count > 0;
-            return new ControlMessage(ControlKind.Update, feed.Epoch, feed.IsDue ? 0 : _version, words);
+                sender.ChangedWords.Remove(index);
+            sender.IsUpdateDue = sender.ChangedWords.Count > 0;
+            return new ControlMessage(ControlKind.Update, sender.Epoch, sender.IsUpdateDue ? 0 : _version, words);
         }
 
-        if (feed.Request is not { } request)
+        if (sender.Request is not { } request)
             return null;
-        feed.Request = null;
-        return new ControlMessage(ControlKind.Grant, feed.Epoch, request);
+        sender.Request = null;
+        return new ControlMessage(ControlKind.Grant, sender.Epoch, request);
     }
 
     private void SetWord(ushort index, ulong bits)
@@ -130,17 +130,17 @@ internal sealed class SubscriberCore(ulong lastEpoch)
             _words.Remove(index);
         else
             _words[index] = bits;
-        foreach (var feed in _feeds)
-            feed.Changed.Add(index);
+        foreach (var sender in _senders)
+            sender.ChangedWords.Add(index);
     }
 
-    private void Advance(TimeSpan now)
+    private void AdvanceConfirmed(TimeSpan now)
     {
         var known = _version;
-        foreach (var feed in _feeds)
+        foreach (var sender in _senders)
         {
-            if (now < feed.LeaseUntil)
-                known = Math.Min(known, feed.Acknowledged);
+            if (now < sender.LeaseUntil)
+                known = Math.Min(known, sender.Acknowledged);
         }
 
         // Once HoldTime has passed since a change, every lease granted before the change has expired.
@@ -150,15 +150,15 @@ internal sealed class SubscriberCore(ulong lastEpoch)
     }
 
     /// <summary>The state of one connection to a sender.</summary>
-    internal sealed class Feed(ulong epoch, SortedSet<ushort> changed)
+    internal sealed class SenderSession(ulong epoch, SortedSet<ushort> changed)
     {
         public ulong Epoch => epoch;
 
         /// <summary>The indexes of the bitmap words that have changed and have not been sent yet.</summary>
-        public SortedSet<ushort> Changed => changed;
+        public SortedSet<ushort> ChangedWords => changed;
 
         /// <summary>Whether an update is to be sent now.</summary>
-        public bool IsDue { get; set; } = true;
+        public bool IsUpdateDue { get; set; } = true;
 
         /// <summary>The value to echo in the grant for a pending lease request, or null if no request is pending.</summary>
         public ulong? Request { get; set; }
@@ -168,6 +168,6 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         public TimeSpan LeaseUntil { get; set; }
 
         /// <summary>Whether <see cref="TakeMessage"/> has a message.</summary>
-        public bool HasMessage => IsDue || Request is not null;
+        public bool HasMessage => IsUpdateDue || Request is not null;
     }
 }

@@ -64,7 +64,7 @@ internal sealed class WriteRequest
     /// Caps the durable index reported by the storage if the log has been truncated since the last request. The storage does not know about
     /// that truncation yet, so its index may cover entries that have been replaced.
     /// </summary>
-    public LogIndex LimitToUnchanged(LogIndex durable) => !_isIssued && TruncateFrom is { } from && from <= durable ? from.Previous : durable;
+    public LogIndex CapDurableIndex(LogIndex durable) => !_isIssued && TruncateFrom is { } from && from <= durable ? from.Previous : durable;
 
     /// <summary>Finalizes the request for the storage. The next change starts a new request.</summary>
     public WriteRequest Issue(in HardState hardState, LogIndex last, SnapshotPoint applied)

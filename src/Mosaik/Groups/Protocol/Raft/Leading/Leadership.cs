@@ -89,7 +89,7 @@ internal sealed class Leadership
     /// <summary>Queues a call, which is appended at the end of the step.</summary>
     public void Submit(
         object? token, BondView? from, ulong? requestId, ReadOnlySpan<ReadOnlyMemory<byte>> commands, SubmitMode mode) =>
-        _calls.Add(token, from, requestId, _log.Stamp(commands), mode);
+        _calls.Add(token, from, requestId, _log.AddTimestamps(commands), mode);
 
     /// <summary>Answers a strong query immediately in Available mode, and after a ReadIndex round in Majority mode.</summary>
     public void Submit(Read read)
@@ -247,7 +247,7 @@ internal sealed class Leadership
             _replicator.RequestHeartbeat();
         if (_log.Configs.Current is null || !IsConfigCommitted)
             return true;
-        if (!_progress.HasLeader)
+        if (!_progress.IncludesLeader)
         {
             // A departing leader stays until it has named a successor, so that the followers do not have to wait for an election timeout.
             if (_departure.Phase != DeparturePhase.None || TryYieldToDurableVoter())

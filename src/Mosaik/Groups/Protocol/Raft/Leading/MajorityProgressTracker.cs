@@ -34,7 +34,7 @@ internal sealed class MajorityProgressTracker : ProgressTracker
 
     public override int Count => _configs.Current?.Count ?? 0;
 
-    public override bool HasLeader => _configs.Current?.Contains(_settings.Member) == true;
+    public override bool IncludesLeader => _configs.Current?.Contains(_settings.Member) == true;
 
     public override int TrackedCount => _progress.Count;
 

@@ -13,7 +13,7 @@ internal abstract class ProgressTracker
     public abstract int Count { get; }
 
     /// <summary>Whether the leader itself still counts toward the quorum.</summary>
-    public virtual bool HasLeader => true;
+    public virtual bool IncludesLeader => true;
 
     /// <summary>The number of members whose progress is tracked in Majority mode, including those outside the voter set.</summary>
     public virtual int TrackedCount => 0;

@@ -130,7 +130,7 @@ internal sealed class QueuedCalls(RaftSettings settings, StepContext step, Pendi
             }
             else
             {
-                pending.AddExecute(token, assigned, term);
+                pending.AddAppended(token, assigned, term);
             }
         }
     }

@@ -17,7 +17,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         {
             var oldest = TimeSpan.MaxValue;
             foreach (var bond in bonds)
-                oldest = bond.AnsweredAt < oldest ? bond.AnsweredAt : oldest;
+                oldest = bond.RespondedAt < oldest ? bond.RespondedAt : oldest;
             return oldest == TimeSpan.MaxValue ? oldest : oldest + settings.ElectionTimeout;
         }
     }
@@ -30,15 +30,15 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
     {
         if (response.Vote == Vote.Denied)
             End();
-        (bond.ReportedIndex, bond.AnsweredAt) = (response.Vote == Vote.Denied ? null : response.LastIndex.Value, step.Now);
+        (bond.ReportedIndex, bond.RespondedAt) = (response.Vote == Vote.Denied ? null : response.LastIndex.Value, step.Now);
     }
 
     /// <summary>Records a pulse, which confirms that the member was receiving from this node at the given time.</summary>
     public void OnPulse(BondView bond, TimeSpan at)
     {
-        if (!IsActive || at <= bond.AnsweredAt)
+        if (!IsActive || at <= bond.RespondedAt)
             return;
-        bond.AnsweredAt = at;
+        bond.RespondedAt = at;
         progress.OnPulse(bond, at);
     }
 

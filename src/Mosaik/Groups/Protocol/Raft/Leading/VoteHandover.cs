@@ -30,7 +30,7 @@ internal sealed class VoteHandover(
     /// Whether a standby has responded since the request to leave, and has all entries that were committed at the time of the request.
     /// </summary>
     public bool CanTakeOver(BondView bond, VoterSet voterSet) => _request is { } request && IsStandby(bond, voterSet)
-        && progress.AnsweredAt(bond.Member) >= request.At && progress.IndexOf(bond.Member) >= request.Committed;
+        && progress.RespondedAt(bond.Member) >= request.At && progress.IndexOf(bond.Member) >= request.Committed;
 
     /// <summary>Whether a leaving member may stop now.</summary>
     /// <param name="member">The leaving member.</param>
@@ -60,7 +60,7 @@ internal sealed class VoteHandover(
 
     // Require a recent response, because the connection to a crashed voter can stay open for several seconds.
     private bool CanBeCountedOn(GroupMember member) => departure.PhaseOf(member) < DeparturePhase.Final
-        && (member == settings.Member || progress.AnsweredAt(member) >= _request?.At);
+        && (member == settings.Member || progress.RespondedAt(member) >= _request?.At);
 
     // An unresponsive standby is still worth waiting for: it may only be paused, and releasing a voter cannot be undone.
     private bool HasStandby(VoterSet voterSet)

@@ -24,7 +24,7 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     {
         if (Track(member) is not { } entry)
             return;
-        entry.HeardAt = entry.AnsweredAt = now;
+        entry.HeardAt = entry.RespondedAt = now;
         entry.Round = Math.Max(entry.Round, round);
         if (round > 0)
             entry.FirstRound ??= round;
@@ -53,13 +53,13 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     public TimeSpan? HeardAt(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.HeardAt : null;
 
     /// <summary>When the member's last message arrived. Unlike <see cref="HeardAt"/>, it ignores pulses.</summary>
-    public TimeSpan? AnsweredAt(GroupMember member) => _entries.GetValueOrDefault(member)?.AnsweredAt;
+    public TimeSpan? RespondedAt(GroupMember member) => _entries.GetValueOrDefault(member)?.RespondedAt;
 
     /// <summary>
     /// Whether <paramref name="member"/> has acknowledged a round that started after <paramref name="standby"/> connected. This proves that
     /// both were running at the same time.
     /// </summary>
-    public bool HasAnsweredSince(GroupMember member, GroupMember standby) => RoundOf(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
+    public bool HasRespondedSince(GroupMember member, GroupMember standby) => RoundOf(member) >= _entries.GetValueOrDefault(standby)?.FirstRound;
 
     /// <summary>Stops tracking a member that is disconnected and is not in the voter set.</summary>
     public void Remove(GroupMember member) => _entries.Remove(member);
@@ -80,6 +80,6 @@ internal sealed class VoterProgress(TimeSpan electedAt)
         public ulong Round;
         public ulong? FirstRound;
         public TimeSpan? HeardAt;
-        public TimeSpan? AnsweredAt;
+        public TimeSpan? RespondedAt;
     }
 }

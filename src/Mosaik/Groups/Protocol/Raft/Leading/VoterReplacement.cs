@@ -157,7 +157,7 @@ internal sealed class VoterReplacement(
         BondView? chosen = null;
         foreach (var bond in bonds)
         {
-            if (IsCandidate(bond, voterSet, committed) && IsAnswering(bond.Member) && _selection.Improves(bond, voterSet) && HaveAllAnswered(voterSet.Members, bond))
+            if (IsCandidate(bond, voterSet, committed) && IsResponsive(bond.Member) && _selection.Improves(bond, voterSet) && HaveAllResponded(voterSet.Members, bond))
                 chosen = Better(chosen, bond, voterSet);
         }
 
@@ -166,11 +166,11 @@ internal sealed class VoterReplacement(
 
     // A crashed voter can still look connected, and the standby may be its only possible replacement. Before using the standby for anything
     // else, check that the voters have responded since the standby connected.
-    private bool HaveAllAnswered(IEnumerable<GroupMember> voters, BondView standby) =>
-        voters.All(member => member == settings.Member || progress.HasAnsweredSince(member, standby.Member));
+    private bool HaveAllResponded(IEnumerable<GroupMember> voters, BondView standby) =>
+        voters.All(member => member == settings.Member || progress.HasRespondedSince(member, standby.Member));
 
     private bool IsReserved(BondView standby, VoterSet voterSet) => standby.IsDurable && !departure.IsUrgent && !voterSet.Members.All(_selection.HasDisk)
-        && !HaveAllAnswered(voterSet.Members.Where(member => _selection.HasDisk(member) && IsPresent(member)), standby);
+        && !HaveAllResponded(voterSet.Members.Where(member => _selection.HasDisk(member) && IsPresent(member)), standby);
 
     private BondView Better(BondView? best, BondView next, VoterSet voterSet) =>
         best is null || _selection.Rank(next.Member, voterSet).CompareTo(_selection.Rank(best.Member, voterSet)) < 0 ? next : best;
@@ -206,7 +206,7 @@ internal sealed class VoterReplacement(
             chosen = (removable.First(member => !IsPresent(member)), VoterRemoval.Absent);
         chosen ??= NextLeaving(removable);
         if (chosen is { } first && !_selection.HasDisk(first.Member))
-            chosen = NextMissingDisk(removable) ?? chosen;
+            chosen = NextMissingDurableVoter(removable) ?? chosen;
         if (chosen is null && isAnyAbsent)
             return null;
         var worst = removable.MaxBy(member => _selection.Rank(member, voterSet));
@@ -217,7 +217,7 @@ internal sealed class VoterReplacement(
 
     // A new voter with a disk should preferably replace an absent or leaving voter with a disk. Voters without a disk can be replaced by
     // any standby.
-    private (GroupMember, VoterRemoval)? NextMissingDisk(GroupMember[] removable)
+    private (GroupMember, VoterRemoval)? NextMissingDurableVoter(GroupMember[] removable)
     {
         foreach (var member in removable)
         {
@@ -278,12 +278,12 @@ internal sealed class VoterReplacement(
     // A change that cannot be committed would block the group permanently.
     private bool CanCommit(ConfigEntry proposed)
     {
-        var answering = 0;
+        var responsive = 0;
         foreach (var member in proposed.VoterSet.Members)
-            answering += IsAnswering(member) && departure.PhaseOf(member) != DeparturePhase.Final ? 1 : 0;
-        return answering >= proposed.Quorum();
+            responsive += IsResponsive(member) && departure.PhaseOf(member) != DeparturePhase.Final ? 1 : 0;
+        return responsive >= proposed.Quorum();
     }
 
-    private bool IsAnswering(GroupMember member) => member == settings.Member || (bonds.HasVoter(member)
+    private bool IsResponsive(GroupMember member) => member == settings.Member || (bonds.HasVoter(member)
         && progress.HeardAt(member) is { } heard && step.Now - heard <= settings.ElectionTimeout);
 }

@@ -44,7 +44,7 @@ internal sealed class CarriedCalls(RaftSettings settings, StepContext step, Pend
     }
 
     /// <summary>Returns the old leader's term if carried calls are waiting for acknowledgements on this connection; otherwise null.</summary>
-    public Term? TermOfAnswersOn(BondView bond) => _carried?.Leader == bond ? _carried.Term : null;
+    public Term? TermOfAcksOn(BondView bond) => _carried?.Leader == bond ? _carried.Term : null;
 
     /// <summary>
     /// Keeps the pending calls when the leader changes. Returns false if no transfer was announced, in which case the calls must fail.

@@ -27,7 +27,7 @@ internal sealed class ElectionTimer(
     public TimeSpan Deadline { get; private set; }
 
     /// <summary>Whether this node is leaving the group. Its timeout is then longer, so that other voters campaign first.</summary>
-    public bool Yields { get; set; }
+    public bool IsLeaving { get; set; }
 
     /// <summary>Whether this node joined less than the bootstrap delay ago, and may not have connected to all members yet.</summary>
     public bool IsRecentlyJoined => step.Now < _joinedAt + settings.BootstrapDelay;
@@ -62,7 +62,7 @@ internal sealed class ElectionTimer(
         // leadership preference times out first.
         var backoff = IsOutsider ? 1 << _outsiderElections : _abortedCatchUps == 0 ? 1 : 2 << _abortedCatchUps;
         Deadline = step.Now + (RandomTimeout() * Factor * backoff);
-        if (Yields)
+        if (IsLeaving)
             Deadline += settings.ElectionTimeoutJitter;
         if (Deadline < Earliest)
             Deadline = Earliest;

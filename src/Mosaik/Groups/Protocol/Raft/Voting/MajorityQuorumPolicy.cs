@@ -25,7 +25,7 @@ internal sealed class MajorityQuorumPolicy(
 
     public override bool IsCounted => _isVoter;
 
-    public override bool IsEffective => configs.Committed?.Contains(settings.Member) == true;
+    public override bool IsCommittedVoter => configs.Committed?.Contains(settings.Member) == true;
 
     /// <inheritdoc/>
     /// <remarks>The check uses the last committed voter set. A voter that has restarted without its state does not count as present.</remarks>
@@ -51,7 +51,7 @@ internal sealed class MajorityQuorumPolicy(
     /// quorum.
     /// </remarks>
     public override bool IsSettled => !_rule.IsActive
-        && (!_isVoter || configs.Committed is not { } voterSet || IsComplete || (IsEffective && voterSet.Count <= settings.TargetSizeOf(voterSet)));
+        && (!_isVoter || configs.Committed is not { } voterSet || IsComplete || (IsCommittedVoter && voterSet.Count <= settings.TargetSizeOf(voterSet)));
 
     public override QuorumStatus QuorumStatus
     {

@@ -23,7 +23,7 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     public abstract bool IsCounted { get; }
 
     /// <summary>Whether this node is a voter in the last committed configuration.</summary>
-    public virtual bool IsEffective => true;
+    public virtual bool IsCommittedVoter => true;
 
     /// <summary>Whether the voter set has its target size and all voters are present.</summary>
     public virtual bool IsComplete => true;

@@ -26,7 +26,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
         }
     }
 
-    private bool DependsOnMemory => configs.Current?.Members.Count(HasDisk) < configs.Quorum;
+    private bool QuorumNeedsDisklessVoters => configs.Current?.Members.Count(HasDisk) < configs.Quorum;
 
     /// <summary>Whether a member has a disk. If that is unknown, a disk is assumed when any other voter has a disk.</summary>
     public bool HasDisk(GroupMember member) => known.HasDisk(member) ?? UsesDisks;
@@ -113,7 +113,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// Whether a voter's departure could cause a permanent loss of quorum. Such a voter needs the leader's permission to stop, because only
     /// the leader knows whether the other voters suffice.
     /// </summary>
-    public bool NeedsRelease(GroupMember voter) => !HasDisk(voter) || DependsOnMemory;
+    public bool NeedsRelease(GroupMember voter) => !HasDisk(voter) || QuorumNeedsDisklessVoters;
 
     /// <summary>
     /// Returns the next voter to remove without a replacement, or null. An ordinary rolling update of three or more voters needs no such
@@ -121,8 +121,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// </summary>
     public GroupMember? NextToDrop(VoterSet voterSet)
     {
-        var gone = Droppable(voterSet);
-        if (gone.Length == 0 || gone.Length == voterSet.Count)
+        var droppable = Droppable(voterSet);
+        if (droppable.Length == 0 || droppable.Length == voterSet.Count)
             return null;
         foreach (var bond in bonds)
         {
@@ -130,8 +130,8 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
                 return null; // this member runs a release that cannot read entries with a target size
         }
 
-        return voterSet.Members.Except(gone).All(CanLeadReducedSet)
-            ? gone.MinBy(member => (IsAvailable(member), IsStaying(member), HasDisk(member), member == settings.Member))
+        return voterSet.Members.Except(droppable).All(CanLeadReducedSet)
+            ? droppable.MinBy(member => (IsAvailable(member), IsStaying(member), HasDisk(member), member == settings.Member))
             : null;
     }
 
@@ -140,7 +140,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     // the set passes through a size at which the quorum requires every voter.
     private GroupMember[] Droppable(VoterSet voterSet)
     {
-        if (!DependsOnMemory || voterSet.Members.Count(IsStaying) >= configs.Quorum)
+        if (!QuorumNeedsDisklessVoters || voterSet.Members.Count(IsStaying) >= configs.Quorum)
             return configs.IsReduced ? [.. voterSet.Members.Where(member => !HasDisk(member) && !IsStaying(member))] : [];
         var keepsOnlyDisks = voterSet.Members.Any(member => HasDisk(member) && departure.PhaseOf(member) == DeparturePhase.Announced);
         return [.. voterSet.Members.Where(member => HasDisk(member) ? !IsAvailable(member) : keepsOnlyDisks || !IsStaying(member))];

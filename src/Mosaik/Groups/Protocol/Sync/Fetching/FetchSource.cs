@@ -21,7 +21,7 @@ internal sealed class FetchSource(FetchLimits limits)
     /// <summary>The number of items per request. It grows while responses are small or arrive well within the timeout.</summary>
     public int Batch { get; private set; } = Math.Min(FirstBatch, limits.MaxBatch);
 
-    public TimeSpan AnsweredAt { get; private set; } = TimeSpan.MinValue;
+    public TimeSpan RespondedAt { get; private set; } = TimeSpan.MinValue;
 
     public TimeSpan BackoffUntil { get; private set; }
 
@@ -35,7 +35,7 @@ internal sealed class FetchSource(FetchLimits limits)
     public void Succeed(int requested, int count, int bytes, TimeSpan elapsed, TimeSpan now)
     {
         _failures = 0;
-        (AnsweredAt, BackoffUntil) = (now, TimeSpan.Zero);
+        (RespondedAt, BackoffUntil) = (now, TimeSpan.Zero);
         Window = elapsed <= FastResponseTime ? Math.Min(Window + 1, limits.MaxWindow) : Math.Max(Window - 1, MinWindow);
         if (elapsed > limits.Timeout / 2 && bytes > SmallResponseBytes)
             Batch = Math.Max(1, count / 2);

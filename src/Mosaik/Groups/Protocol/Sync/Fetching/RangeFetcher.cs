@@ -26,7 +26,7 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     public int Count => _ranges.Count;
 
     /// <summary>The number of requests in flight.</summary>
-    public int OpenCount => _ranges.Count(static p => !p.HasArrived);
+    public int InFlightCount => _ranges.Count(static p => !p.HasArrived);
 
     /// <summary>Restarts the fetch, and keeps the statistics of the sources.</summary>
     public void Begin(ulong next, ulong end)
@@ -43,7 +43,7 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     }
 
     /// <summary>Returns the number of requests in flight to one member.</summary>
-    public int OpenOf(PeerId peer) => _ranges.Count(p => p.Source == peer && !p.HasArrived);
+    public int InFlightTo(PeerId peer) => _ranges.Count(p => p.Source == peer && !p.HasArrived);
 
     /// <summary>Finds the first range that has not been requested.</summary>
     public bool TryFindGap(out ulong start, out ulong end)
@@ -72,24 +72,24 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     }
 
     /// <summary>Finds the request for a response. Returns null for a late or unsolicited response.</summary>
-    public RequestedRange<TContent>? FindOpen(PeerId source, Func<RequestedRange<TContent>, bool> isMatch) =>
+    public RequestedRange<TContent>? FindInFlight(PeerId source, Func<RequestedRange<TContent>, bool> isMatch) =>
         _ranges.Find(p => p.Source == source && !p.HasArrived && isMatch(p));
 
     /// <summary>Drops a request, so that its range is a gap again.</summary>
     public void Drop(RequestedRange<TContent> range) => _ranges.Remove(range);
 
     /// <summary>Drops the requests in flight to a member, and returns their number.</summary>
-    public int DropOpen(PeerId source) => _ranges.RemoveAll(p => p.Source == source && !p.HasArrived);
+    public int DropInFlight(PeerId source) => _ranges.RemoveAll(p => p.Source == source && !p.HasArrived);
 
     /// <summary>Drops a member's requests that have timed out.</summary>
-    public void DropLate(PeerId source, TimeSpan now) =>
+    public void DropTimedOut(PeerId source, TimeSpan now) =>
         _ranges.RemoveAll(p => p.Source == source && !p.HasArrived && DueAt(p) <= now);
 
     /// <summary>Drops a member's requests and statistics.</summary>
     public void RemoveSource(PeerId source)
     {
         _sources.Remove(source);
-        DropOpen(source);
+        DropInFlight(source);
     }
 
     /// <summary>Takes the next range if it has arrived. The caller reports with <see cref="Advance"/> how much it has consumed.</summary>
@@ -108,7 +108,7 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     }
 
     /// <summary>The members with a request that has timed out, ordered by id.</summary>
-    public PeerId[] LateSources(TimeSpan now) =>
+    public PeerId[] TimedOutSources(TimeSpan now) =>
         [.. _sources.Keys.Where(s => _ranges.Exists(p => p.Source == s && !p.HasArrived && DueAt(p) <= now))];
 
     /// <summary>The earliest time at which a request times out or a backoff expires.</summary>
@@ -137,7 +137,7 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     private TimeSpan DueAt(RequestedRange<TContent> range)
     {
         var source = SourceOf(range.Source);
-        var since = range.RequestedAt > source.AnsweredAt ? range.RequestedAt : source.AnsweredAt;
+        var since = range.RequestedAt > source.RespondedAt ? range.RequestedAt : source.RespondedAt;
         return (since > source.BackoffUntil ? since : source.BackoffUntil) + limits.Timeout;
     }
 

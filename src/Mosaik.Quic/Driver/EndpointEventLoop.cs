@@ -1,0 +1,303 @@
+using Mosaik.Quic.Driver.Timers;
+using Mosaik.Quic.Turns;
+using Mosaik.Waiting;
+
+namespace Mosaik.Quic.Driver;
+
+/// <summary>
+/// The endpoint's event loop. The loop has no dedicated thread. It runs on whichever receive, application, timer or scheduler thread holds
+/// the <see cref="DriverLock"/>.
+/// </summary>
+/// <remarks>
+/// <para>A thread that has work tries to acquire the lock and then calls the protocol code directly. If another thread holds the lock, the
+/// work is queued for that thread instead of blocking the caller. A packet is therefore usually decrypted, delivered and answered on the
+/// thread that received it.</para> <para>A <em>turn</em> is one run of the loop. A turn runs posted work, handles expired timers,
+/// dispatches events and sends datagrams. It repeats these steps until no work is left or its time budget is spent, and then arms the
+/// timer. <see cref="SendSchedulingPolicy"/> decides when and on which thread a turn runs.</para> <para>A <em>reader</em> is application code that
+/// awaits received data. No application code runs under the lock, because continuations are always deferred. The clock is read once per
+/// iteration.</para>
+/// </remarks>
+internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
+{
+    private readonly IEventLoopSteps _work;
+    private readonly DriverLock _lock;
+    private readonly EventLoopTimer _timer;
+    private readonly SendSchedulingPolicy _policy = new();
+    private readonly NodeWorkItem _scheduled = new();
+    private IWork? _unfinished;
+    private int _isScheduled;
+    private int _pendingReaders;
+
+    /// <summary>Creates an idle event loop.</summary>
+    /// <param name="work">The steps of a turn.</param>
+    /// <param name="clock">The time source.</param>
+    /// <param name="scheduler">Runs the turns that are not run inline.</param>
+    public EndpointEventLoop(IEventLoopSteps work, TimeProvider clock, TaskScheduler scheduler)
+    {
+        _work = work;
+        Scheduler = scheduler;
+        _lock = new DriverLock(RunPosted, Schedule);
+        _timer = new EventLoopTimer(clock, _lock.RequestTurn);
+        TimerResolution = new TimerResolutionRequest(clock);
+    }
+
+    /// <summary>Controls the system timer resolution. Requires the lock.</summary>
+    public TimerResolutionRequest TimerResolution { get; }
+
+    public TaskScheduler Scheduler { get; }
+
+    /// <summary>The cached current time, since an arbitrary epoch. Requires the lock.</summary>
+    public TimeSpan Now { get; private set; }
+
+    /// <summary>
+    /// Whether another thread is already responsible for running a turn. Valid only immediately after acquiring the lock. If there is work
+    /// at that point, the previous lock holder has either requested a turn or will request one after it has run a reader inline.
+    /// </summary>
+    public bool IsTurnPending => _work.HasWork;
+
+    /// <summary>Acquires the lock if it is free.</summary>
+    public bool TryEnter()
+    {
+        if (!_lock.TryEnter())
+            return false;
+        ReadClock();
+        return true;
+    }
+
+    /// <summary>
+    /// Tries to acquire the lock for a write of <paramref name="length"/> bytes. For a small write, spins briefly if the lock is held.
+    /// </summary>
+    public bool TryEnterToWrite(int length)
+    {
+        if (!(SendSchedulingPolicy.ShouldSpinToWrite(length) ? _lock.TryEnterWithSpin() : _lock.TryEnter()))
+            return false;
+        ReadClock();
+        return true;
+    }
+
+    /// <summary>Acquires the lock, spinning until it is free.</summary>
+    public void Enter()
+    {
+        _lock.Enter();
+        ReadClock();
+    }
+
+    /// <summary>Releases the lock and schedules a turn if there is work.</summary>
+    public void Leave() => Leave(SendSchedulingPolicy.AfterOther(_work.HasWork));
+
+    /// <summary>Releases the lock after a read.</summary>
+    /// <param name="wasTurnPending">The value of <see cref="IsTurnPending"/> before the read.</param>
+    public void LeaveAfterRead(bool wasTurnPending) => Leave(SendSchedulingPolicy.AfterRead(wasTurnPending, _work.HasWork));
+
+    /// <summary>Releases the lock after a write of <paramref name="length"/> bytes.</summary>
+    public void LeaveAfterWrite(int length)
+    {
+        Leave(_policy.AfterWrite(Now, length, Volatile.Read(ref _pendingReaders), _work.HasWork));
+        _policy.OnWriteFinished(_timer.Elapsed);
+    }
+
+    /// <summary>
+    /// Tries to acquire the lock in order to process received datagrams. Runs queued work first, because the queue may contain older
+    /// datagrams, and processing datagrams out of order would look like packet loss.
+    /// </summary>
+    public bool TryEnterToReceive()
+    {
+        if (!TryEnter())
+            return false;
+        try
+        {
+            var any = _unfinished is not null && RunQueue(TimeSpan.MaxValue);
+            if (RunQueue(TimeSpan.MaxValue) || any)
+                ReadClock();
+        }
+        catch (Exception e)
+        {
+            _work.OnTurnFailed(e);
+        }
+
+        return true;
+    }
+
+    /// <summary>
+    /// Dispatches events and releases the lock after datagrams were processed. Responses are sent later, so that a reader can run inline
+    /// first.
+    /// </summary>
+    public void LeaveAfterReceive()
+    {
+        try
+        {
+            _work.DispatchEvents();
+        }
+        catch (Exception e)
+        {
+            _work.OnTurnFailed(e);
+        }
+        finally
+        {
+            _lock.Leave(EventLoopBudget.DriverThread);
+        }
+    }
+
+    /// <summary>Counts a reader whose operation completed but whose continuation has not run yet. Requires the lock.</summary>
+    public void OnReaderNotified()
+    {
+        _policy.OnReaderNotified(Now);
+        Interlocked.Increment(ref _pendingReaders);
+    }
+
+    /// <summary>Called when a notified reader has fetched its result.</summary>
+    public void OnReaderResumed() => Interlocked.Decrement(ref _pendingReaders);
+
+    /// <summary>Runs an action under the lock: immediately if the lock is free, otherwise on the holder's thread.</summary>
+    public void Run<TState>(Action<TState> action, TState state)
+    {
+        if (!TryEnter())
+        {
+            Post(new ActionWork<TState>(action, state));
+            return;
+        }
+
+        try
+        {
+            action(state);
+        }
+        finally
+        {
+            Leave();
+        }
+    }
+
+    /// <summary>Queues work from an application thread, and runs it if the lock is free.</summary>
+    public void Post(IWork work) => _lock.Post(work, EventLoopBudget.ApplicationThread);
+
+    /// <summary>Queues work from a receive thread, and runs it if the lock is free.</summary>
+    public void PostReceived(IWork work) => _lock.Post(work, EventLoopBudget.DriverThread);
+
+    /// <summary>
+    /// Runs a turn now if the lock is free. Otherwise the thread that holds the lock, possibly the calling thread, runs the turn when it
+    /// releases the lock.
+    /// </summary>
+    public void RequestTurn() => _lock.RequestTurn();
+
+    /// <summary>Runs the scheduled turn.</summary>
+    public void Execute()
+    {
+        Volatile.Write(ref _isScheduled, 0);
+        _lock.RequestTurn();
+    }
+
+    /// <summary>Stops the timer. Requires the lock.</summary>
+    public void Dispose() => _timer.Dispose();
+
+    private void ReadClock() => Now = _timer.Elapsed;
+
+    private void Leave(SendAction action)
+    {
+        switch (action)
+        {
+            case SendAction.SendInline:
+                _lock.RunTurnAndLeave(EventLoopBudget.ApplicationThread);
+                return;
+            case SendAction.Schedule:
+                Schedule();
+                break;
+        }
+
+        _lock.Leave(EventLoopBudget.ApplicationThread);
+    }
+
+    /// <summary>Queues a turn on the scheduler.</summary>
+    private void Schedule()
+    {
+        if (Interlocked.Exchange(ref _isScheduled, 1) != 0)
+            return;
+        if (ReferenceEquals(Scheduler, TaskScheduler.Default))
+        {
+            _scheduled.Post(this, preferLocal: !SendSchedulingPolicy.ShouldQueueAfterReaders(Volatile.Read(ref _pendingReaders)));
+            return;
+        }
+
+        using (CallerContext.Leave())
+        {
+            _ = Task.Factory.StartNew(
+                static loop => ((EndpointEventLoop)loop!).Execute(), this, CancellationToken.None,
+                TaskCreationOptions.DenyChildAttach | TaskCreationOptions.HideScheduler, Scheduler);
+        }
+    }
+
+    /// <summary>Runs posted work, and a turn if one was requested. Requires the lock.</summary>
+    private void RunPosted(EventLoopBudget budget)
+    {
+        try
+        {
+            ReadClock();
+            var limit = Now + budget.Time;
+            RunQueue(limit);
+            if (_lock.TakeTurnRequest())
+                RunTurn(limit, budget.Batches);
+            else if (_work.HasWork)
+                Schedule();
+        }
+        catch (Exception e)
+        {
+            _work.OnTurnFailed(e);
+        }
+    }
+
+    /// <summary>Loops until no work is left. At the time limit, schedules another turn for the remainder.</summary>
+    private void RunTurn(TimeSpan limit, int batches)
+    {
+        while (!_work.IsStopped)
+        {
+            _work.HandleTimeouts();
+            _work.DispatchEvents();
+            var active = _work.Transmit(batches);
+            // Sending frees buffer space for writers, and reading grants flow control credit, so either may create more work.
+            active |= _work.DispatchEvents();
+            active |= RunQueue(limit);
+            if (!active)
+                break;
+            ReadClock();
+            if (Now < limit)
+                continue;
+            Schedule();
+            break;
+        }
+
+        if (!_work.IsStopped)
+            _timer.Arm(Now, _work.NextDeadline);
+    }
+
+    private bool RunQueue(TimeSpan limit)
+    {
+        var work = _unfinished ?? _lock.TakePosted();
+        _unfinished = null;
+        if (work is null)
+            return false;
+        while (work is not null)
+        {
+            // Unlink the item first, because running it may queue it again.
+            var next = work.Next;
+            work.Next = null;
+            work.Run();
+            work = next;
+            if (work is null)
+                break;
+            ReadClock();
+            if (Now < limit)
+                continue;
+            _unfinished = work;
+            Schedule();
+            break;
+        }
+
+        return true;
+    }
+
+    private sealed class ActionWork<TState>(Action<TState> action, TState state) : IWork
+    {
+        public IWork? Next { get; set; }
+
+        public void Run() => action(state);
+    }
+}
