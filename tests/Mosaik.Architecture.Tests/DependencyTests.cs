@@ -15,7 +15,7 @@ public sealed class DependencyTests
     {
         var wrong =
             from type in Modules.Types
-            // NetworkCollections opens tables and caches too, in partial files that belong to those modules.
+                // NetworkCollections opens tables and caches too, in partial files that belong to those modules.
             let module = Modules.TopLevelName(type) == "NetworkCollections" ? "Mosaik" : Modules.Of(type)
             from dependency in type.Dependencies
             let target = Modules.Of(dependency.Target)
