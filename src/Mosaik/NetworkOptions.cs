@@ -69,9 +69,9 @@ public sealed record NetworkOptions
     public string? ClusterId { get; init; }
 
     /// <summary>
-    /// The memory that the node's collections, tables, work queues and caches may use: a percentage of the heap limit such as <c>50%</c>, a size
-    /// such as <c>512MiB</c>, or <c>off</c>. Null (the default) means 62%, or less of a heap below 253 MiB. The maximum is 85%. At the quota, writes that add data throw
-    /// <see cref="QuotaExceededException"/>.
+    /// The memory that the node's collections, tables, work queues and caches may use: a percentage of the heap limit such as <c>50%</c>, a
+    /// size such as <c>512MiB</c>, or <c>off</c>. Null (the default) means 62%, or a lower percentage if the heap limit is below 253 MiB.
+    /// The maximum is 85%. At the quota, writes that add data throw <see cref="QuotaExceededException"/>.
     /// </summary>
     public string? MemoryQuota { get; init; }
 

@@ -41,7 +41,10 @@ public sealed class CollectionMigration
     /// </summary>
     internal Func<NetworkCollections, CollectionOptions?, bool, CollectionReader> OpenSource { get; private init; } = null!; // set by From
 
-    /// <summary>Returns an <see cref="IEnumerable{T}"/> of <see cref="ItemType"/> and expiration times for the source.</summary>
+    /// <summary>
+    /// Converts the source's items. Returns an <see cref="IEnumerable{T}"/> of pairs, each with an item of type <see cref="ItemType"/> and
+    /// its optional expiration time.
+    /// </summary>
     internal Func<CollectionReader, object> Convert { get; private init; } = null!; // set by From
 
     /// <summary>Migrates a map to a new map with the same keys.</summary>

@@ -65,9 +65,12 @@ internal enum NodeEventKind : byte
     /// <summary>The conflict reported by <see cref="IdentityShared"/> has been resolved.</summary>
     IdentityFree = 18,
 
-    /// <summary>The clock of the peer, which is this node, differs from the time of a quorum by the amount in <c>Text</c>.</summary>
+    /// <summary>
+    /// The reporting node's clock differs from the clocks of a quorum by the amount in <c>Text</c>, and is ignored. <c>Peer</c> is the
+    /// reporting node.
+    /// </summary>
     ClockIgnored = 19,
 
-    /// <summary>The agreed time of the group is in the future, and cannot be set back for the reason in <c>Text</c>.</summary>
+    /// <summary>The group's replicated clock is ahead of real time and cannot be set back. <c>Text</c> has the reason.</summary>
     TimeAhead = 20,
 }

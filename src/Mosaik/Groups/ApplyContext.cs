@@ -23,8 +23,8 @@ public readonly record struct ApplyContext(
     private readonly DateTimeOffset? _time;
 
     /// <summary>
-    /// Gets the time on a quorum's clocks when the leader accepted the command, with millisecond precision. The value is the
-    /// same on all members and never decreases. All commands of a batch have the same time.
+    /// Gets the time at which the leader accepted the command, according to the clocks of a quorum of voters, with millisecond precision.
+    /// The value is the same on all members and never decreases. All commands of a batch have the same time.
     /// </summary>
     /// <exception cref="InvalidOperationException">The group was joined without <see cref="GroupOptions.AgreesOnTime"/>.</exception>
     public DateTimeOffset Time

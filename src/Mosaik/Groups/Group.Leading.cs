@@ -7,7 +7,7 @@ namespace Mosaik.Groups;
 /// <content>Leadership transfer, and commands that only a leader may append.</content>
 public partial class Group<TCommand, TQuery, TResult>
 {
-    /// <summary>The clocks of a group with <see cref="GroupOptions.AgreesOnTime"/>.</summary>
+    /// <summary>The group's replicated clock. Requires <see cref="GroupOptions.AgreesOnTime"/>.</summary>
     internal GroupTime Time => _instance.Machine.Time ?? throw new InvalidOperationException("The group has no agreed time.");
 
     /// <inheritdoc cref="RaftStatus.IsSealed"/>
@@ -45,7 +45,10 @@ public partial class Group<TCommand, TQuery, TResult>
         return Traced(call, ObserveAsync([], call, cancellationToken));
     }
 
-    /// <summary>Asks the leader once to seal the group. Returns what prevents that as a clause, if this node knows it.</summary>
+    /// <summary>
+    /// Sends one request to the leader to seal the group (make it read-only). Returns a sentence fragment that explains why sealing is
+    /// currently impossible, or null if no obstacle is known.
+    /// </summary>
     internal async ValueTask<string?> RequestSealAsync()
     {
         string? obstacle = null;

@@ -43,7 +43,7 @@ public readonly record struct RowLifetime
         : throw new ArgumentOutOfRangeException(nameof(timeToLive), timeToLive, "The time to live must be greater than zero.");
 
     /// <summary>Returns an absolute expiration time. A row whose time is in the past expires immediately.</summary>
-    /// <param name="time">The time, by the clocks of a quorum.</param>
+    /// <param name="time">The expiration time. It is compared with the clocks of a quorum of voters, rather than with this node's clock.</param>
     /// <returns>The lifetime.</returns>
     public static RowLifetime Until(DateTimeOffset time) => new(LifetimeKind.Until, time.ToUnixTimeMilliseconds());
 }

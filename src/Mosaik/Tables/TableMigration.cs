@@ -6,13 +6,18 @@ namespace Mosaik.Collections;
 public static class TableMigration
 {
     /// <summary>Migrates a table. The function can change keys, omit or split rows, and produce another kind of collection.</summary>
-    /// <remarks>Each new item keeps the expiration time of its row, so rows that expire can only go to a table. Ephemeral rows are not copied.</remarks>
+    /// <remarks>
+    /// Each new item inherits the expiration time of its source row. If any row has an expiration time, the new collection must therefore
+    /// be a table. Ephemeral rows are not copied.
+    /// </remarks>
     /// <typeparam name="TKey">The type of the source's keys.</typeparam>
     /// <typeparam name="TValue">The type of the source's values.</typeparam>
     /// <typeparam name="TItem">The items of the new collection, which are <see cref="KeyValuePair{TKey, TValue}"/> for a table or a map.</typeparam>
     /// <param name="source">The name of the old table.</param>
     /// <param name="convert">Returns the new items for one row.</param>
-    /// <param name="configure">Sets the options that the earlier release gave the source in code, such as its format. Null keeps the defaults.</param>
+    /// <param name="configure">
+    /// Applies the options with which the earlier release opened the source, such as its format. If null, the defaults apply.
+    /// </param>
     /// <returns>The declaration.</returns>
     public static CollectionMigration From<TKey, TValue, TItem>(
         StoreId source, Func<TableRow<TKey, TValue>, IEnumerable<TItem>> convert, Func<CollectionOptions, CollectionOptions>? configure = null)

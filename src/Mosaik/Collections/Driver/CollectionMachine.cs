@@ -61,7 +61,7 @@ internal sealed class CollectionMachine(
     public bool IsHousekeeping(ReadOnlySpan<byte> command) => command is [var variant, ..] && variant == replica.Core.SnapshotVariant;
 
     /// <inheritdoc/>
-    public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => 1; // level 2 adds only the seal
+    public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => 1; // level 2 adds a read-only mode, but no commands
 
     /// <inheritdoc/>
     public Unit Query(Unit query) => query; // readers use the published state

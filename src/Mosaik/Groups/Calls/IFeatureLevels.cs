@@ -18,6 +18,9 @@ internal interface IFeatureLevels<TCommand>
     /// </summary>
     int GetFeatureLevel(TCommand command) => 1;
 
-    /// <summary>The level of an encoded command. Every write asks for it, so implement this method if the tag is enough.</summary>
+    /// <summary>
+    /// Returns the feature level that an encoded command requires. This runs for every write and decodes the command by default, so
+    /// override it if the command's tag determines the level.
+    /// </summary>
     int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<TCommand> codec) => codec.TryDecode(command, out var decoded) ? GetFeatureLevel(decoded) : 1;
 }

@@ -61,7 +61,7 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// </summary>
     public LayoutGuard? Layouts { get; set; }
 
-    /// <summary>Samples the voters' clocks; null if the group has no agreed time. Set before the loop starts.</summary>
+    /// <summary>Samples the voters' clocks. Null if the group does not timestamp commands. Set before the loop starts.</summary>
     public ClockSampler? Clocks { get; set; }
 
     public SealRelease Seal { get; } = new();

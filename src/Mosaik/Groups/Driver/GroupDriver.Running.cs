@@ -22,7 +22,10 @@ internal sealed partial class GroupDriver
     /// <summary>Whether input processing is paused until pending disk writes complete.</summary>
     private bool IsStalled => Journal is { Outage: null } journal && (_awaitsSync || journal.IsBacklogged);
 
-    /// <summary>Frees the files of removed data. A custom state machine is left alone, because the size of its snapshot is unknown.</summary>
+    /// <summary>
+    /// Compacts the journal to free the disk space of removed data. Does nothing for an application-defined state machine, because its
+    /// snapshot size is unknown.
+    /// </summary>
     public void ReclaimDisk()
     {
         if (_parts.Machine.LargeState is not null)

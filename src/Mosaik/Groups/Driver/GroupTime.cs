@@ -3,7 +3,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>Connects a group's <see cref="AgreedClock"/> to the clocks of its voters. The loop changes it, and any thread may read it.</summary>
+/// <summary>
+/// Combines a group's replicated clock (<see cref="AgreedClock"/>) with samples of the voters' wall clocks. Only the group's event loop
+/// updates it, but any thread may read it.
+/// </summary>
 internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
 {
     private readonly Lock _lock = new();

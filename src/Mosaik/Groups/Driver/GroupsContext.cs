@@ -63,7 +63,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The peer entries that one group has already sent, so that other groups need not repeat them.</summary>
     public SentPeerEntries SentEntries { get; } = new();
 
-    /// <summary>Limits the warnings about wrong clocks, which all groups notice together.</summary>
+    /// <summary>Rate-limits clock warnings across groups, because every group detects the same skew.</summary>
     public LogLimiter ClockWarnings { get; } = new(discovery.Driver.TimeProvider, TimeSpan.FromMinutes(1));
 
     /// <summary>Makes this node known to peers that do not know it.</summary>

@@ -51,6 +51,8 @@ public enum OfflineReason
     /// </summary>
     UpgradePending,
 
-    /// <summary>The collection is still being migrated from an earlier one, or is the sealed source of a migration.</summary>
+    /// <summary>
+    /// The collection is still being migrated from an earlier collection, or is read-only because it is the source of a migration.
+    /// </summary>
     MigrationPending,
 }

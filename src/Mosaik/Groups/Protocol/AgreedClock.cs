@@ -4,8 +4,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol;
 
 /// <summary>
-/// The replicated clock of a group: the highest timestamp that a leader has attached to an applied command, in Unix milliseconds
-/// (docs/protocol/groups.md#agreed-time). Only a timestamp that is marked as a rewind sets it back.
+/// The replicated clock of a group, also called the agreed time: the highest timestamp that a leader has attached to an applied command, in
+/// Unix milliseconds (docs/protocol/groups.md#agreed-time). The clock moves backward (rewinds) only when a timestamp has the rewind flag.
 /// </summary>
 /// <remarks>
 /// <see cref="Time"/> is part of the replicated state. It is equal on all members at the same log index, and is included in snapshots.
@@ -18,15 +18,18 @@ internal sealed class AgreedClock
     /// <summary>The end of the year 9999, which is the latest time that .NET can represent.</summary>
     public const long MaxTimestamp = 253_402_300_799_999;
 
-    /// <summary>The feature level that a rewind needs.</summary>
+    /// <summary>The feature level (state machine version) that must be active before the clock can rewind.</summary>
     public const int RewindLevel = 2;
 
-    /// <summary>A time that is at most this far ahead pauses instead of rewinding, so the skew that discovery tolerates activates no level.</summary>
+    /// <summary>
+    /// If the clock is ahead by at most this much, it pauses until real time catches up, instead of rewinding. Clock skew that peer
+    /// discovery tolerates therefore never forces a feature level upgrade.
+    /// </summary>
     private const long MaxPauseMs = 50_000;
 
     private const long RewindFlag = 1L << 62;
 
-    // The clocks may be the ones that are wrong, so a brief jump into the past is ignored.
+    // How long this clock must be ahead before it pauses or rewinds. The delays filter out brief backward jumps of the voters' wall clocks.
     private static readonly TimeSpan PauseAfter = TimeSpan.FromSeconds(5), RewindAfter = TimeSpan.FromSeconds(30);
 
     // A lower bound for the agreed time, and the local monotonic time at which it was observed.
@@ -39,13 +42,16 @@ internal sealed class AgreedClock
     /// <summary>The timestamp of the last applied command.</summary>
     public long Time { get; private set; }
 
-    /// <summary>Whether the state machine stores absolute times, so that a time that is ahead must return to the quorum's clocks.</summary>
+    /// <summary>
+    /// Whether this clock pauses or rewinds when it is ahead of the voters' wall clocks. State machines that store absolute times need
+    /// this.
+    /// </summary>
     public bool FollowsCalendar { get; init; }
 
     /// <summary>Whether <see cref="RewindLevel"/> is active.</summary>
     public bool MayRewind { get; set; }
 
-    /// <summary>Returns a timestamp without its rewind mark.</summary>
+    /// <summary>Returns a timestamp without its rewind flag.</summary>
     public static long TimeOf(long timestamp) => timestamp & ~RewindFlag;
 
     /// <summary>Reads the timestamp at the start of an entry, and advances past it.</summary>
@@ -76,20 +82,24 @@ internal sealed class AgreedClock
     {
         wall = Math.Clamp(wall, 0, MaxTimestamp);
 
-        // Every command is marked until the first one is applied. An unmarked one would restore the wrong time.
+        // Flag every command until the first flagged command is applied. A command without the flag would move the clock forward to the
+        // wrong time again.
         if (MayRewind && NeedsRewind(now))
             return wall | RewindFlag;
         var pauses = now - _aheadSince >= PauseAfter && Time - wall <= MaxPauseMs;
         return Math.Min(Math.Max(wall, pauses ? Time : MinTimestamp(now)), MaxTimestamp);
     }
 
-    /// <summary>Compares the time with an offset that the clocks of a quorum do not exceed, or with null if they are unknown.</summary>
+    /// <summary>
+    /// Tracks how long this clock has been ahead of the voters' wall clocks. <paramref name="upperBound"/> is an upper bound on a quorum's
+    /// clock offsets (Unix time minus local monotonic time), or null if there are too few samples.
+    /// </summary>
     public void Compare(long? upperBound, TimeSpan now)
     {
         if (!FollowsCalendar)
             return;
 
-        // A pause outlasts a lost quorum. Otherwise the time would jump ahead by the length of the pause.
+        // A paused clock stays paused while there are too few samples. Otherwise it would jump ahead by the length of the pause.
         if (upperBound is not null)
             _aheadSince = QuorumClock.OffsetOf(MinTimestamp(now), now) - upperBound > QuorumClock.ToleranceMs ? _aheadSince ?? now : null;
         _farAheadSince = QuorumClock.OffsetOf(Time, now) - upperBound > MaxPauseMs ? _farAheadSince ?? now : null;
@@ -130,8 +140,8 @@ internal sealed class AgreedClock
     }
 
     /// <summary>
-    /// The lowest timestamp that a leader may assign. It advances at 90% of real time, so that entries still expire while the
-    /// clocks are behind.
+    /// The lowest timestamp that a leader may assign. It advances at 90% of real time, so that entries still expire while the voters' wall
+    /// clocks are behind this clock.
     /// </summary>
     private long MinTimestamp(TimeSpan now) => _lowerBoundAt is { } at ? _lowerBound + ((now - at).Ticks / TimeSpan.TicksPerMillisecond * 9 / 10) : 0;
 }

@@ -25,16 +25,19 @@ internal sealed class QuorumClock(long initial)
 
     /// <summary>Replaces the samples.</summary>
     /// <param name="own">The offset of this node's clock.</param>
-    /// <param name="isVoter">Whether that clock counts.</param>
+    /// <param name="isVoter">Whether this node's clock counts toward the quorum.</param>
     /// <param name="peers">The samples of the other voters.</param>
-    /// <param name="voters">The number of clocks that count, including those without a sample.</param>
+    /// <param name="voters">The number of voters from which the quorum size is computed, including voters that have not been sampled.</param>
     public void Update(long own, bool isVoter, ClockSample[] peers, int voters)
     {
         (_isVoter, _peers, _quorum) = (isVoter, peers, (voters / 2) + 1);
         Adjust(own);
     }
 
-    /// <summary>Returns the quorum's offset. This node's clock is more precise than the samples, so it is used if it agrees with them.</summary>
+    /// <summary>
+    /// Returns the quorum's offset. If the local offset <paramref name="own"/> is within the tolerance, returns the local offset instead,
+    /// because it is more precise than the samples.
+    /// </summary>
     public long Read(long own)
     {
         if (Math.Abs(own - _offset) > ToleranceMs)
@@ -51,7 +54,8 @@ internal sealed class QuorumClock(long initial)
         var lower = clocks.Select(static clock => clock.Earliest).OrderDescending().ElementAt(_quorum - 1);
         var upper = clocks.Select(static clock => clock.Latest).Order().ElementAt(_quorum - 1);
 
-        // The initial offset is the opinion of one clock. If a bare quorum disagrees, the earlier time is safer, because it expires nothing.
+        // The initial offset came from the local clock alone, so the first quorum of samples replaces it. If there are just enough samples
+        // for a quorum and they disagree, choose the earliest time, so that no data expires prematurely.
         _offset = _hasMetQuorum ? Math.Clamp(_offset, lower, upper) : Math.Clamp(own, lower, LowestOfQuorum(clocks));
         _hasMetQuorum |= _peers.Length > 0;
         UpperBound = upper;
@@ -60,7 +64,10 @@ internal sealed class QuorumClock(long initial)
     private long LowestOfQuorum(ClockSample[] clocks) => clocks.Select(static clock => clock.Latest).OrderDescending().ElementAt(_quorum - 1);
 }
 
-/// <summary>Bounds for the offset of a peer's clock. They are one round trip apart, so a delayed message never looks like a jump.</summary>
+/// <summary>
+/// The lower and upper bounds on a peer's clock offset. The bounds are one round-trip time apart, so a delayed response is never mistaken
+/// for a clock jump.
+/// </summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ClockSample(long Earliest, long Latest)
 {

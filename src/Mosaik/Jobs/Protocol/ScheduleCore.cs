@@ -4,17 +4,19 @@ using Mosaik.Groups.Protocol;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Translates between a schedule, which follows the quorum's clocks, and the agreed time of a queue, which never decreases and may therefore
-/// be ahead (docs/protocol/jobs.md#schedules-after-a-clock-correction). Times are Unix milliseconds.
+/// Computes the occurrences of a recurring job across clock corrections. A schedule follows the voters' wall clocks. The queue's replicated
+/// clock never moves backward, so it can be ahead of the wall clocks after a correction
+/// (docs/protocol/jobs.md#schedules-after-a-clock-correction). Times are Unix milliseconds.
 /// </summary>
 /// <param name="name">The name of the recurring job.</param>
-/// <param name="definition">The text of its schedule.</param>
+/// <param name="definition">The job's schedule as a string.</param>
 internal sealed class ScheduleCore(string name, string definition)
 {
     private const char Separator = '\u001f';
     private const int SuffixLength = 16;
 
-    // A schedule waits out a smaller or briefer jump into the past, so that no occurrence runs twice.
+    // If the last occurrence stays more than MaxWaitMs in the future for RestartAfter, the schedule restarts from the corrected time. After
+    // a smaller or briefer backward clock jump, the schedule waits instead, so that no occurrence runs twice.
     private const long MaxWaitMs = 50_000;
     private static readonly TimeSpan RestartAfter = TimeSpan.FromSeconds(20);
 
@@ -22,7 +24,10 @@ internal sealed class ScheduleCore(string name, string definition)
     private (Occurrence Last, long Wall, TimeSpan At)? _future;
     private TimeSpan? _declaredAt;
 
-    /// <summary>Returns the time after which the next occurrence lies, given the queue's record of the last one.</summary>
+    /// <summary>
+    /// Returns the time from which to search for the next occurrence. <paramref name="last"/> is the last occurrence that the queue has
+    /// recorded.
+    /// </summary>
     public long StartOf(Occurrence last, long wall, TimeSpan now)
     {
         _declaredAt ??= now;
@@ -31,7 +36,7 @@ internal sealed class ScheduleCore(string name, string definition)
             ? Math.Min(recorded, AgreedClock.MaxTimestamp)
             : last.At;
 
-        // The restart is void if the record has changed, or if the clocks have jumped again.
+        // Cancel the pending restart if another occurrence has been recorded, or if the wall clock has jumped again.
         if (_future is { } seen && (seen.Last != last || Math.Abs(WallAt(seen.At) - seen.Wall) > MaxWaitMs / 10))
             _future = null;
         if (start - wall > MaxWaitMs)
@@ -47,8 +52,8 @@ internal sealed class ScheduleCore(string name, string definition)
 
     /// <summary>Returns the request for an occurrence that is due.</summary>
     /// <remarks>
-    /// While the agreed time is ahead, the request has the first time after the last record, which the queue accepts once, and its definition
-    /// carries the real time.
+    /// The queue accepts an occurrence only if its time is later than the last recorded occurrence. While the queue's clock is ahead, the
+    /// request therefore uses a time at least 1 ms after that occurrence, and appends the actual wall-clock time to the definition string.
     /// </remarks>
     public Occurrence Propose(Occurrence last, long at, long wall, long agreed) => at > last.At && agreed - wall <= QuorumClock.ToleranceMs
         ? new(name, definition, at)

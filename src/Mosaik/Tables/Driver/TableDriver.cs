@@ -167,7 +167,8 @@ internal sealed class TableDriver
             if (!status.IsLeader || _isSweeping)
                 return TimeSpan.MaxValue;
 
-            // A sealed table accepts no command. A migration counts the rows that it has copied, so none may expire before it is complete.
+            // Pause expiration during a migration. The source table is sealed (read-only) and rejects all commands. The target table must
+            // not lose rows during the copy, because the migration tracks its progress by the row count.
             if (status.Core.IsSealed || _instance.Gate is { IsOpen: false, IsCopied: false })
             {
                 _expiration.Pause();

@@ -40,8 +40,8 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     private SessionCore<Call> Calls => field ??= new(Fail);
 
     /// <summary>
-    /// Whether progress has stopped: the group is offline, or the batch in flight is being retried or was sent in an earlier term. Calls
-    /// time out only while stalled, and not while they wait behind batches that are committing normally.
+    /// Whether progress has stopped: the group is offline or sealed (read-only), or the batch in flight is being retried or was sent in an
+    /// earlier term. Calls time out only while stalled, and not while they wait behind batches that are committing normally.
     /// </summary>
     private bool IsStalled => !Group.IsOnline || Group.IsSealed || (IsSending && (_isRetrying || Group.When.Status.Current.Core.Term != _sentIn));
 

@@ -57,7 +57,10 @@ internal abstract partial record TableCommand
     /// <summary>Removes all rows.</summary>
     internal sealed record Clear : TableCommand;
 
-    /// <summary>Expires rows before their stored time, unless they have changed. It needs feature level 2.</summary>
+    /// <summary>
+    /// Expires the listed rows regardless of their stored expiration times, which are too late after the table's clock was set back. Rows
+    /// that have changed since are skipped. Requires feature level 2.
+    /// </summary>
     internal sealed record ExpireRows(ReadCondition[] Rows) : TableCommand;
 
     /// <summary>Adds a row with an expiration time for a migration. It needs feature level 2.</summary>

@@ -31,7 +31,10 @@ internal sealed partial class TableCore(TableLimits limits)
     /// <summary>Called for each rejected transaction, with the condition that failed.</summary>
     public Action<Proposal, ReadCondition>? Rejected { get; init; }
 
-    /// <summary>Is called for each write that sets an expiration time, with its revision and whether its lifetime is relative.</summary>
+    /// <summary>
+    /// Called for each write that sets an expiration time. The arguments are the row's revision, and whether the lifetime is a duration
+    /// (true) or an absolute time (false).
+    /// </summary>
     public Action<ulong, bool>? Scheduled { get; init; }
 
     public ulong Revision { get; private set; }

@@ -3,15 +3,20 @@ using Mosaik.Groups.Protocol;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// Expires rows whose time to live was added to an agreed time that has since been rewound (docs/protocol/tables.md#expiration). It measures
-/// their lifetimes in monotonic time from when this replica applied them, so none expires early, even if the rewind was the mistake.
+/// Keeps each row's time to live (TTL) correct after the table's replicated clock is set back, which leaves the stored expiration times too
+/// far in the future (docs/protocol/tables.md#expiration). The TTL is measured in monotonic time from when this replica applied the write.
+/// No row therefore expires early, even if the clock was set back by mistake.
 /// </summary>
-/// <remarks>A row does not record whether its lifetime is relative. Rows that this replica has not seen written keep their stored time.</remarks>
+/// <remarks>
+/// A stored row does not record whether it was given a TTL or an absolute expiration time. Rows that this replica loaded from a snapshot
+/// therefore expire at their stored time.
+/// </remarks>
 internal sealed class TtlTracker
 {
     private const int MaxRuns = 16_384, BatchRows = 256;
 
-    // Consecutive revisions with relative lifetimes share a lower bound for the offset of the agreed time. Absolute lifetimes have none.
+    // These parallel lists describe runs of consecutive revisions. Each run has a first revision and a lower bound on the clock offset
+    // (replicated time minus monotonic time) at which it was applied. The offset is null for a run with absolute expiration times.
     private readonly List<ulong> _starts = [];
     private readonly List<long?> _offsets = [];
     private Queue<(TimeSpan Due, ReadCondition Row)> _pending = [];
@@ -35,7 +40,9 @@ internal sealed class TtlTracker
         _offsets.Add(offset - QuorumClock.ToleranceMs);
     }
 
-    /// <summary>Finds the rows that would outlive their time to live.</summary>
+    /// <summary>
+    /// Called after the clock was set back. Queues the rows that would now outlive their TTL, ordered by their correct deadlines.
+    /// </summary>
     public void OnRewound(TableCore table, TimeSpan now)
     {
         List<(TimeSpan Due, ReadCondition Row)> rows = [];
@@ -48,7 +55,7 @@ internal sealed class TtlTracker
         _pending = new(rows.OrderBy(static row => row.Due));
     }
 
-    /// <summary>Forgets the first rows if they have expired or changed.</summary>
+    /// <summary>Removes rows that have already expired or changed from the front of the queue.</summary>
     public void Prune(TableCore table)
     {
         while (_pending.TryPeek(out var first) && table.FindUnchanged(first.Row) is null)

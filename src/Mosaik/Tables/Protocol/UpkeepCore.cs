@@ -16,15 +16,18 @@ internal sealed class UpkeepCore
 
     public TtlTracker Ttls { get; set; } = new();
 
-    /// <summary>Gives every lease its full length from the next <see cref="TakeCommand"/>, because its owner cannot renew it now.</summary>
+    /// <summary>
+    /// Restarts all lease timeouts at the next <see cref="TakeCommand"/> call. Used while the table rejects writes, because owners cannot
+    /// renew their leases during that time.
+    /// </summary>
     public void Pause() => _term = null;
 
     /// <summary>The command that the leader should execute now, or null.</summary>
     /// <param name="table">The leader's replica.</param>
-    /// <param name="term">Its term.</param>
-    /// <param name="stamp">The timestamp that it would give a command.</param>
-    /// <param name="now">Its monotonic time.</param>
-    /// <param name="next">When to ask again, unless the table changes.</param>
+    /// <param name="term">The leader's term.</param>
+    /// <param name="stamp">The timestamp that the leader would assign to a command now.</param>
+    /// <param name="now">The leader's monotonic time.</param>
+    /// <param name="next">When to call this method again if the table does not change.</param>
     public TableCommand? TakeCommand(TableCore table, ulong term, long stamp, TimeSpan now, out TimeSpan next)
     {
         // Restart all lease timeouts in a new term, because no process could renew its lease while there was no leader.
@@ -47,7 +50,7 @@ internal sealed class UpkeepCore
         if (Ttls.NextDeadline <= now)
             return new TableCommand.ExpireRows(Ttls.GetDue(now));
         if (stamp != AgreedClock.TimeOf(stamp))
-            return new TableCommand.Expire(); // carries the rewind
+            return new TableCommand.Expire(); // the table's clock must be set back, which only a command's timestamp can do
         next = Ttls.NextDeadline < _tracker.NextExpiration ? Ttls.NextDeadline : _tracker.NextExpiration;
         if (table.NextExpiry == long.MaxValue)
             return null;

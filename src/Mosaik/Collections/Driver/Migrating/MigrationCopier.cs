@@ -14,10 +14,13 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
     private const int BatchItems = 4096;
     private const int BatchBytes = 1 << 20;
 
-    /// <summary>Whether the target's history starts with a restore or a recovery.</summary>
+    /// <summary>Whether the target was restored from a backup, or was recovered after losing its quorum.</summary>
     public bool IsTargetRestored => target.Group.When.Status.Current.Core.History is { RecoveryTerm.IsZero: false };
 
-    /// <summary>A restored target that the application had emptied does not count, because another copy would bring the removed items back.</summary>
+    /// <summary>
+    /// Whether the target is empty and may receive a copy. False for a restored target whose items the application had removed, because
+    /// copying again would bring those items back.
+    /// </summary>
     public bool IsTargetEmpty => target.State.Items.Count == 0 && !(IsTargetRestored && MigrationSource.WasWritten(target));
 
     /// <summary>Converts the current items of the source into commands for the target.</summary>
@@ -52,11 +55,12 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         if (!await IsLeaderInTermAsync(term, stop).ConfigureAwait(false) || (record is { IsComplete: true } && target.State.Revision >= record.TargetRevision))
             return null;
         await source.CatchUpAsync(stop).ConfigureAwait(false);
-        var isSealed = source.Shared.Group.IsSealed; // read before the state, which then has all writes before the seal
+        var isSealed = source.Shared.Group.IsSealed; // sealed means read-only; check this first, so that the state below is final
         var state = source.State;
         if (record is not { IsComplete: false } && !IsTargetEmpty)
         {
-            // A sealed source has no late writes. Each copied item is one revision, so a backup from the middle of the copy has too few.
+            // Check whether a restored target is already a complete copy. A sealed source cannot have changed since it was copied. Each
+            // copied item increments the target's revision, so a backup taken during the copy has a revision below the item count.
             var isCopy = IsTargetRestored && record is null && isSealed && target.State.Revision >= (ulong)Convert(source).Count;
             if (state.Items.Count > 0 && !isCopy && !(IsTargetRestored && target.Options.IgnoreLateWrites))
             {
@@ -115,7 +119,10 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         await CompleteWithoutCopyAsync(source.State, isCopy: false, register, storedRecord, stop).ConfigureAwait(false);
     }
 
-    /// <summary>Keeps the target as it is. Unless it is known to be a copy of the source, the source's items count as late writes.</summary>
+    /// <summary>
+    /// Marks the migration as complete without changing the target. Unless <paramref name="isCopy"/> is true, any items in the source are
+    /// later reported as writes that the target lacks.
+    /// </summary>
     private async Task CompleteWithoutCopyAsync(CollectionState source, bool isCopy, Register<string> register, Optional<string> storedRecord, CancellationToken stop)
     {
         var digest = isCopy || source.Items.Count == 0 ? MigrationPlan.DigestOf(source) : MigrationRecord.NoDigest;

@@ -20,7 +20,10 @@ internal sealed class MigrationGate(StoreId store, GroupsContext context)
 
     public bool IsOpen => _isOpen;
 
-    /// <summary>Whether this replica has the complete copy. Other nodes may then use the collection, even if this gate stays closed.</summary>
+    /// <summary>
+    /// Whether the local replica has received all migrated items. If so, other nodes may already be using the collection, even if this
+    /// node's gate stays closed.
+    /// </summary>
     public bool IsCopied { get => _isCopied; set => _isCopied = value; }
 
     /// <summary>Why the gate is closed, phrased to be embedded in a sentence.</summary>

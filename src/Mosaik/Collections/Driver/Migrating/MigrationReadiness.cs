@@ -26,7 +26,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
     /// <summary>A problem that needs attention but does not block the target collection, or null if there is none.</summary>
     public string? Warning { get => _warning; set => _warning = value; }
 
-    /// <summary>Stops waiting for the source and the record.</summary>
+    /// <summary>Excludes the source collection and the progress register from all later readiness checks.</summary>
     public void Settle() => _hasBeenReady = true;
 
     public ComponentReadiness Check(ReadinessContext node)

@@ -5,14 +5,14 @@ using Mosaik.Groups.Protocol.Definitions;
 
 namespace Mosaik.Collections.Driver.Migrating;
 
-/// <summary>Holds the seal of a migration's source on this node, and finds out whether the source exists.</summary>
+/// <summary>Keeps a migration's source collection sealed (read-only) on behalf of this node, and checks whether the source exists.</summary>
 internal sealed class MigrationSource(CollectionReader source, GroupsContext context)
 {
     private List<(Primitives.GroupId Id, string? Name)>? _storedAlike;
 
     public bool IsSealed => source.Shared.Group.IsSealed;
 
-    /// <summary>Whether this node keeps the source from being unsealed.</summary>
+    /// <summary>Whether this node requires the source to stay sealed.</summary>
     public bool HoldsSeal
     {
         get;
@@ -24,7 +24,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
         }
     }
 
-    /// <summary>Whether neither this node nor a peer has a log of the source.</summary>
+    /// <summary>Whether the source does not exist: its local log is empty, and no peer reports it as bootstrapped.</summary>
     public bool IsAbsent => !source.Shared.Group.Quota.IsLoading && source.Shared.Group.LogPosition.Index.IsZero
         && !context.Definitions.Peers.Find(source.Shared.Group.Definition, includeInferred: true).Exists(static peer => peer.Has(SightingFacts.Bootstrapped));
 
@@ -36,8 +36,9 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     public static bool CanBeSealed(CollectionReader source) => source.Shared.Options.Safety.Digest is not null;
 
     /// <summary>
-    /// If the source was never written, describes a collection of the same kind and types that this node has not opened. A new installation has
-    /// none, so the source is probably mistyped.
+    /// Detects a misspelled source name. If the source was never written, looks for a collection of the same kind and types that this node
+    /// has not opened, which is probably the intended source. Returns a description of that collection, or null if there is none, as in a
+    /// new installation.
     /// </summary>
     public async ValueTask<string?> FindIntendedAsync()
     {

@@ -95,7 +95,7 @@ internal sealed class Migrator : IAsyncDisposable
             while (_target.Group.State != Groups.GroupState.Terminated)
             {
                 await TryAdvanceAsync().ConfigureAwait(false);
-                _source.HoldsSeal = _readiness.Step != MigrationStep.Refuse && !AllowsSourceWrites; // a stopped migration must not block the old release
+                _source.HoldsSeal = _readiness.Step != MigrationStep.Refuse && !AllowsSourceWrites; // a failed migration must let the old release write again
                 await pause.WaitAsync(_readiness.Step >= MigrationStep.Refuse ? IdlePoll : BusyPoll, _stop.Token).ConfigureAwait(false);
             }
         }
@@ -135,7 +135,8 @@ internal sealed class Migrator : IAsyncDisposable
         Gate.IsCopied = record is { IsComplete: true } && _target.Published.Revision >= record.TargetRevision;
         var hasLateWrites = record is { IsComplete: true } ? await HasLateWritesAsync(handles.Source, record).ConfigureAwait(false) : null;
 
-        // A seal counts only if it precedes the comparison, and if catching up has not removed it.
+        // Treat the source as sealed (read-only) only if it was sealed both before and after the check for late writes. That check catches
+        // up with the leader, and may apply an entry that unseals the source.
         var isSealed = wasSealed && _source.IsSealed;
         if (Gate.IsOpen)
         {
@@ -191,7 +192,8 @@ internal sealed class Migrator : IAsyncDisposable
             return false;
         }
 
-        // The application may be about to open the other collection.
+        // Wait before reporting a wrong source name, because the application may still be starting and about to open the similar
+        // collection.
         if (_context.Now - _startedAt < AnnouncementTimeout)
         {
             BlockCalls(MigrationStep.Verify, $"this node is looking for its source {Source:N}");
@@ -228,7 +230,7 @@ internal sealed class Migrator : IAsyncDisposable
                 break;
             case MigrationStep.Seal:
                 if (handles.ReadRecord() is null)
-                    DryRun(handles.Source); // a faulty function must not activate a feature level
+                    DryRun(handles.Source); // test the conversion first, because sealing raises the feature level irreversibly
                 var obstacle = await handles.Source.Shared.Group.RequestSealAsync().ConfigureAwait(false);
                 var sealing = $"its source {Source:N} has to be sealed first, {(obstacle is null ? "which needs a leader and a complete voter set" : $"but {obstacle}")}";
                 if (Gate.Reason != sealing)

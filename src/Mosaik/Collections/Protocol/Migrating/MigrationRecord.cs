@@ -9,13 +9,16 @@ namespace Mosaik.Collections.Protocol.Migrating;
 /// <param name="IsComplete">Whether the target has all items.</param>
 /// <param name="Term">The term of the target's leader that wrote the record.</param>
 /// <param name="Digest">The digest of the converted items while copying, and of the source once complete; <see cref="NoDigest"/> before the first item.</param>
-/// <param name="SourceRevision">The revision of that source, once complete.</param>
+/// <param name="SourceRevision">The source's revision when it was copied. Set once the copy is complete.</param>
 /// <param name="TargetRevision">The revision at which the target had all items, once complete.</param>
 internal sealed record MigrationRecord(bool IsComplete, ulong Term, string Digest, ulong SourceRevision = 0, ulong TargetRevision = 0)
 {
     public const string NoDigest = "-";
 
-    /// <summary>Whether the source has to stay sealed. Earlier releases did not seal it, and an upgrade alone must not do so.</summary>
+    /// <summary>
+    /// Whether the source must stay sealed (read-only). False if an earlier Mosaik release completed the migration without sealing, so that
+    /// upgrading Mosaik does not seal the source.
+    /// </summary>
     public bool IsFenced { get; init; }
 
     /// <summary>Decodes a record. Later fields are ignored.</summary>

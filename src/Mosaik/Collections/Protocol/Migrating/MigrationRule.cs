@@ -6,7 +6,7 @@ internal enum MigrationStep
     /// <summary>The source is not online, or its local replica is not yet confirmed to be up to date.</summary>
     AwaitSource,
 
-    /// <summary>The source may be mistyped, so a rolling update must not continue yet.</summary>
+    /// <summary>The source's name may be misspelled and is still being checked, so a rolling update must not continue yet.</summary>
     Verify,
 
     /// <summary>The register that stores the progress record is not online.</summary>
@@ -21,7 +21,7 @@ internal enum MigrationStep
     /// <summary>Another node leads the target and copies the items.</summary>
     AwaitLeader,
 
-    /// <summary>This node asks for the source to be sealed.</summary>
+    /// <summary>This node asks the source's leader to seal the source, which makes it read-only.</summary>
     Seal,
 
     /// <summary>This node leads the target and copies the items.</summary>
@@ -50,10 +50,12 @@ internal sealed record MigrationRule
     /// </summary>
     public bool? HasLateWrites { get; init; }
 
-    /// <summary>Whether the source could be sealed, and is not.</summary>
+    /// <summary>Whether the source supports sealing and still has to be sealed.</summary>
     public bool NeedsSeal { get; init; }
 
-    /// <summary>Whether the target comes from a backup, and its source neither exists nor may be bootstrapped.</summary>
+    /// <summary>
+    /// Whether the target was restored from a backup without its source, and this node is not allowed to bootstrap the missing source.
+    /// </summary>
     public bool IsRestoredAlone { get; init; }
 
     public bool IsTargetOnline { get; init; }
@@ -78,7 +80,8 @@ internal sealed record MigrationRule
 
     private bool IsTargetInUse => HasNewWriters && !AreNewWritersRecent;
 
-    // The copier refuses or adopts a target with items of its own, and needs no seal for that.
+    // Seal the source only if items will be copied. If the target already has items and no copy is in progress, the copy step either fails
+    // or accepts the target unchanged.
     private MigrationStep CopyStep => NeedsSeal && (IsTargetEmpty || Record is { IsComplete: false }) ? MigrationStep.Seal : MigrationStep.Copy;
 
     public MigrationStep Next()
@@ -110,7 +113,8 @@ internal sealed record MigrationRule
         if (TargetRevision < record.TargetRevision)
             return LeadsTarget && IsTargetOnline && IsSourceOnline && !HasOldWriters ? CopyStep : MigrationStep.AwaitTarget;
 
-        // After a rollback, the old release keeps its source until the target has a quorum that can take over.
+        // A rollback may have unsealed the source. Seal it again only when the target is online, so that the old release can write to the
+        // source until the target is usable.
         return IsTargetInUse || IsRestoredAlone ? MigrationStep.Open
             : HasLateWrites is null ? MigrationStep.AwaitSource
             : !(record.IsFenced && NeedsSeal) ? MigrationStep.Open

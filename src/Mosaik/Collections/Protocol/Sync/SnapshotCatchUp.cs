@@ -127,7 +127,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
     {
         var canContinue = _retryDelay == InitialRetryDelay && Leader.IsExtended && !Host.Committed.Index.IsZero && !Host.IsUnloaded;
 
-        // An unloaded member cannot use the snapshot of a leader that has committed less, so it tells that leader its commit index first.
+        // A member that has unloaded its state to free memory needs a snapshot at or after its own commit index. If the leader's commit
+        // index is lower, send the local commit index so that the leader can adopt it.
         return canContinue || (Host.IsUnloaded && Buffered.LeaderCommit < Host.Committed.Index)
             ? SnapshotMessage.RequestFrame(Host.Committed, Host.LineageToSend, _replica.History?.CausalHistory)
             : SnapshotMessage.RequestFrame();

@@ -95,7 +95,7 @@ internal sealed partial class BondConnection
     /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
     public BondExtension? Extension { get; }
 
-    /// <summary>The state of the sampling of the peer's clock; null if the peer does not report it.</summary>
+    /// <summary>Samples the peer's wall clock. Null if the peer does not report its time.</summary>
     public ClockProbe? Clock { get; }
 
     /// <summary>Whether both ends support the .NET protocol extensions.</summary>

@@ -10,14 +10,15 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver.Clocks;
 
-/// <summary>Samples the clocks of a group's voters for its <see cref="GroupTime"/>, and reports wrong clocks.</summary>
+/// <summary>Samples the wall clocks of a group's voters, passes the samples to <see cref="GroupTime"/>, and reports clock skew.</summary>
 internal sealed partial class ClockSampler(GroupContext context, IFollowsCalendar? calendar)
 {
     private const long ReportedSkewMs = 5000;
 
     private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(250), IdleInterval = TimeSpan.FromSeconds(5);
 
-    // When all clocks jump, this node sees its own jump first.
+    // Skew is reported only after this delay. If all clocks jump together, the local clock appears skewed until the peers are sampled
+    // again.
     private static readonly TimeSpan ReportAfter = TimeSpan.FromSeconds(3);
 
     private readonly Lock _lock = new();
@@ -30,14 +31,19 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
 
     public TimeSpan NextDeadline => _checkedAt + IdleInterval;
 
-    /// <summary>Sends the first request before any Raft message, so that a new leader has the samples of the members that elected it.</summary>
+    /// <summary>
+    /// Requests the time from a newly connected member. The request precedes all Raft messages, so a new leader already has clock samples
+    /// from the members that elected it.
+    /// </summary>
     public void OnBondUp(BondConnection bond)
     {
         Probe(bond, QuorumClock.OffsetOf(Time.LocalTime, context.Now));
         _hasChanged = true;
     }
 
-    /// <summary>Handles the bytes after the tag of a Pong, on the bond's reader.</summary>
+    /// <summary>
+    /// Handles a clock request or response, which is carried in the payload of a Pong message. Runs on the connection's read loop.
+    /// </summary>
     public void OnPong(BondConnection bond, ReadOnlySpan<byte> message)
     {
         if (message.StartsWith(ClockProbe.Request))
@@ -52,7 +58,10 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
         context.Loop.Wake();
     }
 
-    /// <summary>Runs in each step of the loop, before any command gets its timestamp.</summary>
+    /// <summary>
+    /// Refreshes the samples, reports skew, and starts setting the group's clock back if it is too far ahead. Called in each iteration of
+    /// the group's event loop, before commands are timestamped.
+    /// </summary>
     public void Advance(RaftCore core, in RaftStatus status, ReadOnlySpan<BondConnection> bonds, RaftEffects effects)
     {
         if (!_hasChanged && context.Now < _checkedAt + BusyInterval && ReferenceEquals(_voters, status.Voters))
@@ -99,7 +108,7 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
 
     private (bool HasQuorum, bool NeedsRewind) Sample(in RaftStatus status, ReadOnlySpan<BondConnection> bonds)
     {
-        // Without a voter set, the members that can vote stand in for it.
+        // If the group has no voter set, treat every member that is not a learner as a voter.
         var voters = status.Voters is { Count: > 0 } known ? known : null;
         var isVoter = voters is null ? context.Options.Role != GroupRole.Learner : status.IsVoter;
         var (own, present, older) = (QuorumClock.OffsetOf(Time.LocalTime, context.Now), isVoter ? 1 : 0, 0);
@@ -113,7 +122,8 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
                 samples.Add(sample);
         }
 
-        // Earlier releases do not report their clocks. Waiting for them would keep the time from following any correction.
+        // Exclude members on earlier releases, which do not report their time. Otherwise there might never be a quorum of samples, and the
+        // group would ignore clock corrections.
         var clocks = (voters?.Count ?? Math.Max(present, context.Safety.VoterCount)) - older;
         return Time.Update(own, isVoter || clocks == 0, [.. samples], clocks, status.ActiveLevel);
     }

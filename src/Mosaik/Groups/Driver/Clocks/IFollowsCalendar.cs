@@ -1,8 +1,14 @@
 namespace Mosaik.Groups.Driver.Clocks;
 
-/// <summary>Marks a state machine for <see cref="Protocol.AgreedClock.FollowsCalendar"/>. It must accept a time that decreases.</summary>
+/// <summary>
+/// Implemented by a state machine that stores absolute times (see <see cref="Protocol.AgreedClock.FollowsCalendar"/>). The group's clock is
+/// set back if it is far ahead of real time, so the state machine must tolerate decreasing timestamps.
+/// </summary>
 internal interface IFollowsCalendar
 {
-    /// <summary>Is called on the leader's loop while the agreed time waits for any command that can rewind it.</summary>
+    /// <summary>
+    /// Called on the leader's event loop when the group's clock must be set back. The implementation should submit a command, because only
+    /// a command's timestamp can change the clock.
+    /// </summary>
     void OnRewindDue();
 }

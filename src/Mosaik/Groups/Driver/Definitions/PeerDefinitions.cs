@@ -82,14 +82,14 @@ internal sealed class PeerDefinitions
         return found;
     }
 
-    /// <summary>Returns the peers' groups with a kind and types, whatever their names are.</summary>
+    /// <summary>Returns the peers' groups that match a description (collection kind and types), regardless of their names.</summary>
     public List<GroupSighting> FindByDescription(string description)
     {
         lock (_lock)
             return [.. _peers.Values.SelectMany(static peer => peer.Groups).SelectMany(static family => family).Where(group => group.Description == description)];
     }
 
-    /// <summary>The cluster ids of each peer that announces some.</summary>
+    /// <summary>Returns one list of cluster ids for each peer that announces any cluster ids.</summary>
     public List<List<Guid>> ClusterIds()
     {
         lock (_lock)

@@ -41,11 +41,14 @@ internal sealed partial class JournalCore
         _saver = null;
     }
 
-    /// <summary>Compacts the journal before that is due. It takes two checkpoints, because each keeps the files of the previous one.</summary>
+    /// <summary>
+    /// Requests an early compaction to free disk space. Two checkpoints are needed, because each checkpoint retains the previous
+    /// checkpoint's files.
+    /// </summary>
     public void Reclaim()
     {
         if (_applied.Cursor != _reclaim.At && (_usage.SnapshotBytes > 0 || _usage.LogBytes > 2 * _limits.Segments.Smallest))
-            _reclaim = (_applied.Cursor, _saver is null ? 2 : 3); // a snapshot in progress may still have the removed data
+            _reclaim = (_applied.Cursor, _saver is null ? 2 : 3); // one more if a snapshot is in progress, because it may contain removed data
     }
 
     private void PlanSnapshot(TimeSpan now)

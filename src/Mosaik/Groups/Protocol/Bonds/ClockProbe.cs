@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace Mosaik.Groups.Protocol.Bonds;
 
-/// <summary>Samples the wall clock of one bonded peer, with one request in flight (docs/protocol/groups.md#agreed-time).</summary>
+/// <summary>Samples the wall clock of one connected member. At most one request is in flight (docs/protocol/groups.md#agreed-time).</summary>
 internal sealed class ClockProbe
 {
     private const byte RequestTag = 4, ResponseTag = 5;
@@ -12,7 +12,7 @@ internal sealed class ClockProbe
     private TimeSpan? _sentAt;
     private bool _isInFlight;
 
-    /// <summary>The bytes that follow the tag of a Pong to make it a request.</summary>
+    /// <summary>The encoded clock request, which is sent as the payload of a Pong message.</summary>
     public static ReadOnlySpan<byte> Request => [RequestTag];
 
     public ClockSample? Sample { get; private set; }
@@ -25,7 +25,10 @@ internal sealed class ClockProbe
         return response;
     }
 
-    /// <summary>Whether to send a request now, given the offset of this node's clock.</summary>
+    /// <summary>
+    /// Returns true if a request is due, and marks it as in flight. Requests are more frequent while the last sample disagrees with
+    /// <paramref name="own"/>, the local clock's offset (Unix time minus monotonic time).
+    /// </summary>
     public bool TakeRequest(long own, TimeSpan now)
     {
         if (_isInFlight || now - _sentAt < (Sample?.Confirms(own) == true ? AgreeingInterval : DisagreeingInterval))
@@ -34,7 +37,9 @@ internal sealed class ClockProbe
         return true;
     }
 
-    /// <summary>Returns false unless the bytes answer the request in flight.</summary>
+    /// <summary>
+    /// Records the sample from a response. Returns false if the bytes are not a valid response, or if no request is in flight.
+    /// </summary>
     public bool TryAccept(ReadOnlySpan<byte> response, TimeSpan now)
     {
         if (!_isInFlight || _sentAt is not { } sentAt || response is not [ResponseTag, .. var time] || !BinaryPrimitives.TryReadInt64LittleEndian(time, out var wall))

@@ -215,7 +215,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private Peer? Find(PeerId id, long bond) => _peers.TryGetValue(id, out var peer) && peer.Bond == bond ? peer : null;
 
-    // A leader that restarts without its log can reconnect before its term ends. It has the same peer id, but is another member.
+    // Compare the whole member identity, not just the peer id. A leader that restarts without its log can reconnect in the same term with
+    // the same peer id, but is no longer the leader.
     private Peer? FindLeader() => core.FollowedLeader is { } leader && _peers.TryGetValue(leader.PeerId, out var peer) && peer.Member == leader ? peer : null;
 
     private HistoryYield YieldTo(Peer winner) => new(winner.Member.PeerId, Claim.Id, _hasWrites, AwaitsData: winner.Claim?.HasWrites != false);
@@ -252,8 +253,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
     }
 
     // Hashing the bootstrap entry gives every leader the same id. The id is unique, because the entry contains the voters' random
-    // incarnation ids.
-    // The step that commits the entry may also compact it, so the hash of the previous step is kept then.
+    // incarnation ids. The entry can be committed and compacted within one step. In that case, reuse the hash computed in the previous
+    // step.
     private UniqueId? IdOfBootstrapEntry() => !log.Available.Start.IsZero ? _candidate
         : log.TryGet(LogIndex.One, out var entry) ? UniqueId.Hash(entry.Bytes.Span) : default(UniqueId?);
 

@@ -55,7 +55,9 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// </summary>
     public bool IsFailedLeader { get; set; }
 
-    /// <summary>When the peer last agreed to unseal the group.</summary>
+    /// <summary>
+    /// When the peer last agreed to unseal the group, that is, to allow writes again after a migration made the group read-only.
+    /// </summary>
     public TimeSpan? UnsealRequestedAt { get; set; }
 
     /// <summary>The peer's voter count and zone.</summary>

@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <param name="VoterSet">The complete voter set from this entry onward.</param>
 internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject, VoterSet VoterSet)
 {
-    /// <summary>The feature level that a seal needs.</summary>
+    /// <summary>The feature level required to seal a group, which makes the group read-only for a migration.</summary>
     public const int SealLevel = 2;
 
     private const int CommandBlockBytes = 32 * 1024;
@@ -39,7 +39,10 @@ internal sealed record ConfigEntry(ConfigChangeKind Change, GroupMember Subject,
     /// </summary>
     public int Level { get; init; } = 1;
 
-    /// <summary>Whether the leader appends no command of an application after this entry. Later entries repeat it, like the level.</summary>
+    /// <summary>
+    /// Whether the group is sealed from this entry onward, so that the leader rejects application commands. Every later configuration entry
+    /// repeats this flag.
+    /// </summary>
     public bool IsSealed { get; init; }
 
     /// <summary>Creates the entry that makes one survivor the only voter after a permanent loss of quorum. Only an operator writes it.</summary>
@@ -237,6 +240,6 @@ internal enum ConfigChangeKind
     /// <summary>Raises the feature level. The entry's subject is the leader that made the change.</summary>
     Activate = 5,
 
-    /// <summary>Seals or unseals the group. The subject is the leader that decided it.</summary>
+    /// <summary>Seals or unseals the group. The entry's subject is the leader that made the change.</summary>
     Seal = 6,
 }

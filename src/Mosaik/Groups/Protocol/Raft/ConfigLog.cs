@@ -34,7 +34,7 @@ internal sealed class ConfigLog
     /// <summary>The feature level of the last configuration entry, committed or not.</summary>
     public int Level => Last?.Level ?? 1;
 
-    /// <summary>Whether the last configuration entry, committed or not, seals the group.</summary>
+    /// <summary>Whether the last configuration entry, committed or not, marks the group as sealed (read-only for a migration).</summary>
     public bool IsSealed => Last?.IsSealed == true;
 
     /// <summary>Records an appended configuration entry. Returns false if it is not a valid transition from the current configuration.</summary>

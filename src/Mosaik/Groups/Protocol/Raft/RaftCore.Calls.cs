@@ -123,7 +123,10 @@ internal sealed partial class RaftCore
         return obstacle;
     }
 
-    /// <summary>Asks the leader to seal the group, or agrees to unseal it. The caller repeats the request, as with <see cref="RequestLevel"/>.</summary>
+    /// <summary>
+    /// Asks the leader to seal the group (make it read-only), or reports that this node agrees to unseal it. The caller must repeat the
+    /// request, as with <see cref="RequestLevel"/>.
+    /// </summary>
     public LevelObstacle? RequestSeal(bool isSealed, TimeSpan now, RaftEffects effects)
     {
         if (_log.ActiveLevel < ConfigEntry.SealLevel)

@@ -57,7 +57,7 @@ internal abstract record RaftEvent
     /// <summary>The entry that raises the feature level was committed.</summary>
     public sealed record LevelActivated(int Level, LogIndex Index) : RaftEvent;
 
-    /// <summary>An entry that seals or unseals the group was committed.</summary>
+    /// <summary>An entry that seals the group (makes it read-only for a migration) or unseals it was committed.</summary>
     public sealed record SealChanged(bool IsSealed, LogIndex Index) : RaftEvent;
 }
 

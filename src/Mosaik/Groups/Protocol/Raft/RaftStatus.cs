@@ -91,7 +91,9 @@ internal readonly record struct RaftStatus
     /// <inheritdoc cref="RaftLog.ActiveLevel"/>
     public int ActiveLevel { get; init; }
 
-    /// <summary>Whether a seal is committed, and no later entry removes it.</summary>
+    /// <summary>
+    /// Whether the group is sealed (read-only for a migration) in both the committed configuration and the latest configuration.
+    /// </summary>
     public bool IsSealed { get; init; }
 
     /// <summary>The last committed and applied entry.</summary>

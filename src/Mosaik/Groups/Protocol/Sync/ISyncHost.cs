@@ -68,8 +68,9 @@ internal interface ISyncHost
     void ProposeBefore(ReadOnlySpan<ReadOnlyMemory<byte>> commands);
 
     /// <summary>
-    /// On a new Majority leader, commits an entry of an earlier term that a member reports as committed. An unloaded member acknowledges
-    /// nothing until it gets a snapshot with that entry, and the quorum may depend on it.
+    /// On a new leader in Majority mode, commits an entry from an earlier term that a member reports as committed. This avoids a deadlock:
+    /// a member that has unloaded its state to free memory acknowledges nothing until it receives a snapshot that includes the entry, and
+    /// the leader may need that member for a quorum.
     /// </summary>
     void AdoptCommit(LogCursor committed);
 

@@ -135,7 +135,10 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         });
     }
 
-    /// <summary>Only new writes make a compaction due, so the files of removed data would otherwise refuse those writes forever.</summary>
+    /// <summary>
+    /// Forces a compaction when removed data fills the disk quota. Normally only new writes trigger a compaction, but a full quota rejects
+    /// writes, so the space would never be freed.
+    /// </summary>
     private void ReclaimDisk(GroupDriver[] drivers)
     {
         if (context.Data is not { } data || context.Now < _reclaimAt || !Budget.ShouldReclaimDisk(drivers.Length * data.Limits.Segments.Smallest))

@@ -74,8 +74,8 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         var size = _sizeSource?.Size ?? default;
         var mustFetch = !_isOnline && QuotaRules.IsFarBehind(_state, size.Memory);
 
-        // Writers do not obey the quota of a learner, so a learner also stops when the group outgrows it.
-        // An unloaded voter had the state, and only appears to be far behind.
+        // Writers ignore a learner's quota, so a learner is also suspended when the group grows beyond that quota. A voter that has
+        // unloaded its state to receive a snapshot is not suspended: it already held the state, and only appears to be far behind.
         var cause = (mustFetch && !_isUnloaded) || _isLearner ? FindShortage(size) : null;
         Budget.Incoming.Set(ref _incoming, mustFetch && cause is null ? size.Memory - _state : 0);
         return _tooSmall = cause is null ? null : _tooSmall ?? new(SuspensionKind.Rejoining, cause) { LacksState = true };
@@ -105,8 +105,8 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
         if (!isSame)
             _members = [.. bonds.ToArray().Select(bond => MemberUsage.Of(bond.Peer, context.GroupId) with { MayVote = MayVote(bond), Name = bond.Extension?.Profile.Name })];
 
-        // Only the leader is believed, because a stale member may still hold data that was removed. A suspended replica has no bonds, so it
-        // follows that member in the catalog.
+        // Use only the size that the leader reports, because a stale member may still hold removed data. A suspended replica has no
+        // connections to members, so it reads the last known leader's reports from the discovery catalog.
         if (_tooSmall is null)
             _sizeSource = FindLeader();
         else if (_sizeSource is null || !context.Discovery.Driver.State.Signed.TryGetValue(_sizeSource.Entry.Id, out var entry))

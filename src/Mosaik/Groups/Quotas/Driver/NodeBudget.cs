@@ -99,7 +99,10 @@ internal sealed class NodeBudget
         Volatile.Write(ref _memoryLimit, limit);
     }
 
-    /// <summary>Whether old files fill the disk quota, and the volume has room for two checkpoints that add the given segments each.</summary>
+    /// <summary>
+    /// Returns whether obsolete files nearly fill the disk quota and there is enough free space to compact them. Compaction writes two
+    /// checkpoints, each with a snapshot and <paramref name="segmentBytes"/> of new log segments.
+    /// </summary>
     public bool ShouldReclaimDisk(long segmentBytes) => Disk.Percent >= Usage.WarningPercent
         && Volatile.Read(ref _files) > (QuotaRules.DiskCopies - 1) * Stored.Bytes
         && Volatile.Read(ref _free) > 2 * (Stored.Bytes + History.Bytes + segmentBytes);

@@ -3,7 +3,7 @@ namespace Mosaik.Groups.Quotas.Protocol;
 /// <summary>The formulas for a node's memory and disk quotas (docs/protocol/groups.md#quotas).</summary>
 internal static class QuotaRules
 {
-    /// <summary>Above this share of live objects, allocations begin to fail.</summary>
+    /// <summary>The percentage of the heap limit that live objects can occupy before allocations start to fail.</summary>
     public const int MaxHeapPercent = 85;
 
     /// <summary>
@@ -15,8 +15,9 @@ internal static class QuotaRules
     private const long DiskReserve = 64 << 20, HeapReserve = 96 << 20;
 
     /// <summary>
-    /// The rest of the heap is for the application, the garbage collector, and the buffers of replication and recovery. Not all of those
-    /// shrink with the heap, so a small heap keeps a larger share.
+    /// Returns the default memory quota, which is between one third and 62% of the heap limit. The remainder is reserved for the
+    /// application, the garbage collector, and replication and recovery buffers. Part of that overhead is fixed, so the quota is a smaller
+    /// fraction of a small heap.
     /// </summary>
     public static long DefaultMemoryQuota(long heapLimit) => Math.Clamp(heapLimit - HeapReserve, heapLimit / 3, heapLimit / 100 * 62);
 

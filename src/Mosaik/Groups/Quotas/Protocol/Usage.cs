@@ -20,7 +20,7 @@ internal readonly record struct Usage(long Used, long Limit)
 
     public long Percent => 100 * Used / Math.Max(1, Limit);
 
-    /// <summary>The change of the room that peers need to learn of.</summary>
+    /// <summary>How much the remaining capacity must change, in bytes, before the change is announced to peers.</summary>
     public long Step => Math.Max(Room / 4, Limit / 256);
 
     public static string TextOf(long bytes) => bytes switch

@@ -88,7 +88,8 @@ internal sealed record UsageReport(Usage Memory, Usage Disk, long OtherHeap, IRe
         bool HasResized(UsageReport one, UsageReport other) => one.Groups.Any(group =>
             Math.Abs(group.Memory - (other.Find(group.Key) ?? other.Groups[^1]).Memory) > Math.Min(Math.Max(step, group.Memory / 16), MaxStepOf(group)));
 
-        // Writers subtract a group's unannounced growth from the room. If that could use up the room, they would stop, and no report would follow.
+        // Writers subtract a group's growth since the last report from this node's remaining capacity. Announce the growth before that
+        // estimate reaches zero. Otherwise the writers would stop, and nothing would trigger another report.
         long MaxStepOf(GroupSize group) => Math.Min(Memory.Step, group.Stored > 0 ? Disk.Step / QuotaRules.DiskCopies : long.MaxValue);
     }
 

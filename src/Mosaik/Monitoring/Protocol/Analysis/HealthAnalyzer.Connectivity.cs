@@ -204,7 +204,10 @@ internal sealed partial class HealthAnalyzer
         }
     }
 
-    /// <summary>A node repeats these events every minute while their cause lasts.</summary>
+    /// <summary>
+    /// Finds nodes with skewed clocks, and groups whose replicated clock is in the future. Recent events suffice, because a node repeats
+    /// these events every minute while the problem persists.
+    /// </summary>
     private void FindWrongClocks()
     {
         foreach (var item in RecentEvents(NodeEventKind.ClockIgnored, OngoingEventAge).Concat(RecentEvents(NodeEventKind.TimeAhead, OngoingEventAge))

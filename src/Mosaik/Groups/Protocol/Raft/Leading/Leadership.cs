@@ -111,7 +111,10 @@ internal sealed class Leadership
         AppendOwn(new ConfigEntry(ConfigChangeKind.Activate, settings.Member, voters) { Level = level, IsSealed = _log.Configs.IsSealed }.Encode());
     }
 
-    /// <summary>Appends the entry that seals or unseals the group, if that is possible now. Only the leader's own request can unseal it.</summary>
+    /// <summary>
+    /// Appends the entry that seals the group (makes it read-only) or unseals it, if that is possible now. Unsealing requires a request
+    /// from this node and the agreement of all other voters.
+    /// </summary>
     public void SetSealed(bool isSealed)
     {
         if (isSealed == _log.Configs.IsSealed || _log.Configs is not { Level: >= ConfigEntry.SealLevel, Current: { } current }

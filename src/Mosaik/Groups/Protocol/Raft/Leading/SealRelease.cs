@@ -1,6 +1,9 @@
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
-/// <summary>Decides when a member agrees to unseal its group, and when all have agreed (docs/protocol/migrations.md#sealing).</summary>
+/// <summary>
+/// Coordinates unsealing a group that a migration has sealed (made read-only). Each member periodically sends an unseal request while no
+/// local migration needs the seal, and the leader unseals the group once all voters agree (docs/protocol/migrations.md#sealing).
+/// </summary>
 internal sealed class SealRelease
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1), Validity = TimeSpan.FromSeconds(3);
@@ -12,7 +15,10 @@ internal sealed class SealRelease
     /// <summary>Whether a migration on this node needs the seal. Any thread may read it.</summary>
     public bool IsHeld => Volatile.Read(ref _holders) > 0;
 
-    /// <summary>An absent voter may still run the migration, so its silence is no agreement.</summary>
+    /// <summary>
+    /// Returns whether all other voters are connected and have recently requested unsealing. A disconnected voter prevents unsealing,
+    /// because it may still be running the migration.
+    /// </summary>
     public static bool IsAgreed(VoterSet voters, GroupMember self, BondTable bonds, TimeSpan now)
     {
         foreach (var bond in bonds)
@@ -24,10 +30,13 @@ internal sealed class SealRelease
         return voters.Members.All(voter => voter == self || bonds.Contains(voter));
     }
 
-    /// <summary>Counts the migrations on this node that need the seal. Any thread may call it.</summary>
+    /// <summary>Adjusts the number of local migrations that need the seal. Thread-safe.</summary>
     public void AddHolders(int delta) => Interlocked.Add(ref _holders, delta);
 
-    /// <summary>Whether to send the agreement now. The first one waits, because a migration opens its source before it holds the seal.</summary>
+    /// <summary>
+    /// Returns whether to send an unseal request now. The first request is delayed by one interval, because a migration opens its source
+    /// group shortly before it registers as a holder of the seal.
+    /// </summary>
     public bool TakeRequest(bool isSealed, TimeSpan now)
     {
         var (agrees, isDue) = (isSealed && !IsHeld, now >= NextDeadline);

@@ -116,6 +116,9 @@ internal enum RaftMessageKind : byte
     /// <summary>Asks the leader to activate a feature level. It is sent only to a leader that supports that level.</summary>
     ActivateLevel = 70,
 
-    /// <summary>Asks the leader to seal the group, or agrees to unseal it. It is sent only at feature level 2 or above.</summary>
+    /// <summary>
+    /// Asks the leader to seal the group (make it read-only), or reports that the sender agrees to unseal it. Sent only at feature level 2
+    /// or above.
+    /// </summary>
     Seal = 71,
 }
