@@ -13,10 +13,10 @@ public sealed class Bond
 {
     private readonly BondConnection _connection;
 
-    internal Bond(BondConnection connection) => _connection = connection;
+    internal Bond(BondConnection connection, UniqueId id) => (_connection, Id) = (connection, id);
 
     /// <summary>Gets the unique id of the bond, which is the same on both ends.</summary>
-    public UniqueId Id => _connection.Id;
+    public UniqueId Id { get; }
 
     /// <summary>Gets the id of the remote member.</summary>
     public PeerId PeerId => _connection.PeerId;

@@ -56,10 +56,10 @@ public partial class Group<TCommand, TQuery, TResult>
         return obstacle;
     }
 
-    /// <inheritdoc cref="Protocol.Raft.Leading.SealRelease.AddHolders"/>
+    /// <inheritdoc cref="Mosaik.Groups.Driver.Calls.SealHolders.AddHolders"/>
     internal void AddSealHolders(int delta)
     {
-        _driver.Context.Seal.AddHolders(delta);
+        _driver.Seal.AddHolders(delta);
         Loop.Wake();
     }
 }

@@ -436,9 +436,12 @@ public sealed class NetworkGroups
             IsVoter = options.Role != GroupRole.Learner,
             HeartbeatInterval = consensus.HeartbeatInterval,
             MayQuiesce = true,
-            HeapBufferBytes = context.Node.Memory.BufferBytes,
-            HeapRetentionBytes = context.Node.Memory.HoldBytes,
-            IsTooFullForSnapshot = context.Node.Memory.IsTooFullForSnapshot,
+            Heap = new()
+            {
+                BufferBytes = context.Node.Memory.BufferBytes,
+                RetentionBytes = context.Node.Memory.HoldBytes,
+                IsTooFullForSnapshot = context.Node.Memory.IsTooFullForSnapshot,
+            },
             ElectionTimeout = consensus.ElectionTimeout,
             FallbackElectionTimeout = consensus.FallbackElectionTimeout,
             UsesPreVote = !options.IsPlain,

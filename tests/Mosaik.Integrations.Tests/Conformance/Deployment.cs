@@ -81,7 +81,7 @@ internal sealed class Deployment(SimulatedWorld world, Subject subject, int repl
         {
             await member.Node.DisposeAsync();
             member.Disk.OperationsLeft = int.MaxValue;
-            member.Disk.();
+            member.Disk.LosePower();
         }
     }
 }

@@ -42,7 +42,7 @@ internal sealed class Process : IStateStore
             ElectionTimeoutJitter = TimeSpan.FromSeconds(1),
             VoterReplacementDelay = TimeSpan.FromSeconds(4),
             ReplayBatchSize = 7,
-            IsTooFullForSnapshot = _ => host.Index % 2 == 0,
+            Heap = new() { IsTooFullForSnapshot = _ => host.Index % 2 == 0 },
         };
         var sync = plan.Tail is { } tail ? new StateScheme(this) { TailEntries = tail } : null;
         _journal = new JournalCore(opened, Log, sync?.State, plan.IsMajority, plan.Limits);

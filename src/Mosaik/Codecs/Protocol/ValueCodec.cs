@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Codecs.Decoding;
 using Mosaik.Collections;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;

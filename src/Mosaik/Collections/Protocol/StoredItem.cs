@@ -1,4 +1,4 @@
-using Mosaik.Codecs;
+using Mosaik.Codecs.Decoding;
 using Mosaik.Postcard;
 
 namespace Mosaik.Collections.Protocol;

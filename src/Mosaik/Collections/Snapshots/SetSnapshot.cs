@@ -1,5 +1,5 @@
 using System.Collections;
-using Mosaik.Codecs;
+using Mosaik.Codecs.Decoding;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Persistent;
 using Mosaik.Collections.Protocol;

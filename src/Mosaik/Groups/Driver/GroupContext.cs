@@ -6,7 +6,6 @@ using Mosaik.Groups.Driver.Layouts;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Definitions;
-using Mosaik.Groups.Protocol.Raft.Leading;
 using Mosaik.Networking.Driver;
 using Mosaik.Primitives;
 using Mosaik.Quic;
@@ -17,6 +16,7 @@ namespace Mosaik.Groups.Driver;
 internal sealed partial class GroupContext(GroupsContext node, GroupKey key, GroupDefinition definition, GroupOptions options, GroupMetrics metrics)
 {
     private Resolution _joined = new(definition.Id, definition.Safety);
+    private (Incarnation? StartId, Incarnation Incarnation) _member = (null, Incarnation.Random(node.Random));
 
     public GroupsContext Node { get; } = node;
 
@@ -64,8 +64,6 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>Samples the voters' clocks. Null if the group does not timestamp commands. Set before the loop starts.</summary>
     public ClockSampler? Clocks { get; set; }
 
-    public SealRelease Seal { get; } = new();
-
     public GroupOptions Options { get; } = options;
 
     public GroupMetrics Metrics { get; } = metrics;
@@ -76,12 +74,12 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// Identifies this instance of the member's Raft state (votes and log). Each join generates a random value, unless the state is
     /// restored from disk.
     /// </summary>
-    public Incarnation Incarnation { get; private set; } = Incarnation.Random(node.Random);
+    public Incarnation Incarnation => _member.Incarnation;
 
     /// <summary>
     /// A random id that distinguishes restarts with the same persisted <see cref="Incarnation"/>. Null if the incarnation is not persisted.
     /// </summary>
-    public Incarnation? StartId { get; private set; }
+    public Incarnation? StartId => _member.StartId;
 
     /// <summary>A description of the group for operators who inspect its directory.</summary>
     public string Label { get; init; } = "";
@@ -138,8 +136,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     }
 
     /// <summary>Creates a new incarnation, because the next Raft core does not inherit the previous core's votes and log.</summary>
-    public void ResetIncarnation() => (StartId, Incarnation) = (null, Incarnation.Random(Random));
+    public void ResetIncarnation() => _member = (null, Incarnation.Random(Random));
 
     /// <summary>Adopts the incarnation that is stored on disk. It must be called before any bond exists.</summary>
-    public void RestoreIncarnation(Incarnation incarnation) => (StartId, Incarnation) = (Incarnation, incarnation);
+    public void RestoreIncarnation(Incarnation incarnation) => _member = (Incarnation, incarnation);
 }

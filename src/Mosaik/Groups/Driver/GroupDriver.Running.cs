@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Persistence.Protocol;
@@ -16,6 +17,8 @@ internal sealed partial class GroupDriver
     public DiskTotals? Disk => Journal?.Totals;
 
     public GroupQuota Quota => _membership.Quota;
+
+    public SealHolders Seal => _membership.Seal;
 
     private JournalDriver? Journal => _membership.Journal;
 

@@ -240,7 +240,7 @@ internal sealed partial class GroupDriver : IBondObserver
 
         Calls.SetPeerCount(_bonds.All.Length);
         _calls.Begin(this, _calls.MustHold(_core, _promotion), _batches.Current);
-        if (_context.Seal.TakeRequest(_core.IsSealed, _context.Now))
+        if (Seal.Release.TakeRequest(_core.IsSealed, Seal.IsHeld, _context.Now))
             RequestSeal(isSealed: false);
         PollLeaderActivity();
         _bonds.Advance();
@@ -381,7 +381,7 @@ internal sealed partial class GroupDriver : IBondObserver
             next = traces;
         if (_context.Clocks?.NextDeadline is { } clocks && clocks < next)
             next = clocks;
-        if (_context.Seal.NextDeadline is var seal && seal < next)
+        if (Seal.Release.NextDeadline is var seal && seal < next)
             next = seal;
 
         // A quiescence deadline more than one heartbeat interval away needs no timer. The next heartbeat tick wakes the loop if the

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Driver.Bonds;
+using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Persistence.Protocol;
@@ -54,6 +55,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     private bool _mustSetAside;
 
     public required GroupQuota Quota { get; init; }
+
+    public SealHolders Seal { get; } = new();
 
     /// <summary>The journal of the current member, or null if it has no open directory.</summary>
     public JournalDriver? Journal { get; private set; }

@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Mosaik.Codecs;
+using Mosaik.Codecs.Decoding;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;

@@ -23,7 +23,7 @@ public sealed class SnapshotTests
         {
             var replica = new Replica(new VecCore(), default, static () => DateTimeOffset.UnixEpoch, TimeSpan.FromMinutes(1));
             _cluster.Start(
-                name, static s => s with { Voters = 3, IsTooFullForSnapshot = static _ => true },
+                name, static s => s with { Voters = 3, Heap = new() { IsTooFullForSnapshot = static _ => true } },
                 sync: isCollection ? new SnapshotScheme(replica, new()) : new StateScheme(new Store(() => _cluster[name].Machine)));
         }
 

@@ -56,8 +56,7 @@ internal sealed partial class BondConnection
         Extension = extension;
         Clock = (extension?.Capabilities & BondExtension.ReportsClock) > 0 ? new ClockProbe() : null;
         _queue = new BondQueue(isExtended: extension is not null);
-        Handle = new Bond(this);
-        Id = BondSecrets.BondIdOf(link);
+        Handle = new Bond(this, BondSecrets.BondIdOf(link));
         _inbox = new BondInbox(context);
         _work = new Signal(context.Scheduler, context.TimeProvider);
         _flushed = new Completion(context.Scheduler);
@@ -75,7 +74,7 @@ internal sealed partial class BondConnection
     public long Number { get; }
 
     /// <summary>The bond's id, which is the same on both ends.</summary>
-    public UniqueId Id { get; }
+    public UniqueId Id => Handle.Id;
 
     public PeerId PeerId => _link.RemoteId;
 

@@ -57,7 +57,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             _wasReady |= verdict.State == ComponentState.Ready;
             _previous = verdict;
             _bootstrappingSince = verdict.State == ComponentState.Bootstrapping ? _bootstrappingSince ?? now : null;
-            var isBlocked = AffectsReadiness && facts.Core is { IsSealed: true, CanVote: true } && !group.Driver.Context.Seal.IsHeld;
+            var isBlocked = AffectsReadiness && facts.Core is { IsSealed: true, CanVote: true } && !group.Driver.Seal.IsHeld;
             return isBlocked && verdict.State == ComponentState.Ready ? Sealed : verdict;
         }
     }

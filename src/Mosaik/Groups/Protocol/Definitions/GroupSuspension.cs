@@ -13,7 +13,7 @@ internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string
 {
     /// <summary>The status of a member that has discarded its state to free memory for an incoming snapshot.</summary>
     public static GroupSuspension Unloaded { get; } = new(
-        SuspensionKind.Rejoining, "this node has released its outdated data to make room for a snapshot, which it copies from another member")
+        SuspensionKind.Rejoining, "this node has released its outdated data to free memory for a snapshot, which it copies from another member")
     {
         LacksState = true,
     };

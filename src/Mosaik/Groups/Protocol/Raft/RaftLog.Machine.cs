@@ -22,7 +22,7 @@ internal sealed partial class RaftLog
     {
         // Unloading is safe only if the snapshot extends beyond the local log. This member then lacks a committed entry and cannot be
         // elected, so its state is not needed.
-        if (IsUnloaded || !_settings.IsMajority || snapshot <= Last.Index || _settings.IsTooFullForSnapshot?.Invoke(bytes) != true)
+        if (IsUnloaded || !_settings.IsMajority || snapshot <= Last.Index || _settings.Heap.IsTooFullForSnapshot?.Invoke(bytes) != true)
             return;
         IsUnloaded = _machine.LargeState?.TryUnload() == true;
         if (IsUnloaded)

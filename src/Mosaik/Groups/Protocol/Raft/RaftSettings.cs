@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft.Messages;
 using Mosaik.Groups.Protocol.Raft.Voting;
+using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
@@ -112,22 +113,7 @@ internal sealed record RaftSettings
     /// <summary>The maximum size of the entries that are buffered during a catch-up, in bytes.</summary>
     public long MaxBufferedBytes { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>
-    /// An additional limit for the catch-up buffer, in bytes, derived from the heap limit. It applies even if
-    /// <see cref="MaxBufferedBytes"/> is higher.
-    /// </summary>
-    public long HeapBufferBytes { get; init; } = long.MaxValue;
-
-    /// <summary>
-    /// The maximum size in bytes of the entries that a leader retains for members that are catching up. It is derived from the heap limit.
-    /// </summary>
-    public long HeapRetentionBytes { get; init; } = long.MaxValue;
-
-    /// <summary>
-    /// Given the memory used so far by an incoming snapshot, returns whether the old state must be discarded to free memory. If null, the
-    /// state is never discarded.
-    /// </summary>
-    public Func<long, bool>? IsTooFullForSnapshot { get; init; }
+    public HeapLimits Heap { get; init; } = new();
 
     /// <summary>The number of entries per request when catching up by log replay.</summary>
     public int ReplayBatchSize { get; init; } = 2000;

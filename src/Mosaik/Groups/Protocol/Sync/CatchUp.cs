@@ -18,7 +18,7 @@ internal abstract class CatchUp
         LeaderLineage = first.Tail.Lineage;
 
         // The heap limit is not applied under a Rust leader, because that leader never resends entries that were dropped from the buffer.
-        Buffered = new CatchUpBuffer(leader.IsExtended ? Math.Min(maxBufferedBytes, host.Settings.HeapBufferBytes) : maxBufferedBytes);
+        Buffered = new CatchUpBuffer(leader.IsExtended ? Math.Min(maxBufferedBytes, host.Settings.Heap.BufferBytes) : maxBufferedBytes);
         Buffered.Add(first);
     }
 

@@ -107,7 +107,7 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
     {
         if (_firstHeld == _first)
             return false;
-        if (_heldBytes > host.Settings.HeapRetentionBytes)
+        if (_heldBytes > host.Settings.Heap.RetentionBytes)
             return true;
         foreach (var hold in _holds.Values)
         {

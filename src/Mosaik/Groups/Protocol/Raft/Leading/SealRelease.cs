@@ -8,12 +8,7 @@ internal sealed class SealRelease
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1), Validity = TimeSpan.FromSeconds(3);
 
-    private int _holders;
-
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
-
-    /// <summary>Whether a migration on this node needs the seal. Any thread may read it.</summary>
-    public bool IsHeld => Volatile.Read(ref _holders) > 0;
 
     /// <summary>
     /// Returns whether all other voters are connected and have recently requested unsealing. A disconnected voter prevents unsealing,
@@ -30,16 +25,13 @@ internal sealed class SealRelease
         return voters.Members.All(voter => voter == self || bonds.Contains(voter));
     }
 
-    /// <summary>Adjusts the number of local migrations that need the seal. Thread-safe.</summary>
-    public void AddHolders(int delta) => Interlocked.Add(ref _holders, delta);
-
     /// <summary>
     /// Returns whether to send an unseal request now. The first request is delayed by one interval, because a migration opens its source
     /// group shortly before it registers as a holder of the seal.
     /// </summary>
-    public bool TakeRequest(bool isSealed, TimeSpan now)
+    public bool TakeRequest(bool isSealed, bool isHeld, TimeSpan now)
     {
-        var (agrees, isDue) = (isSealed && !IsHeld, now >= NextDeadline);
+        var (agrees, isDue) = (isSealed && !isHeld, now >= NextDeadline);
         NextDeadline = !agrees ? TimeSpan.MaxValue : isDue || NextDeadline == TimeSpan.MaxValue ? now + Interval : NextDeadline;
         return agrees && isDue;
     }

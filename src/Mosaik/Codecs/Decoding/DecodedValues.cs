@@ -1,4 +1,4 @@
-namespace Mosaik.Codecs;
+namespace Mosaik.Codecs.Decoding;
 
 /// <summary>A size-limited cache of the deserialized keys and values of a node's collections. This class is thread-safe.</summary>
 /// <remarks>
