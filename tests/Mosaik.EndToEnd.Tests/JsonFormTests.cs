@@ -90,6 +90,13 @@ public sealed class JsonFormTests
     }
 
     [Fact]
+    public void A_built_in_number_accepts_a_zero_fraction_and_refuses_an_overflow()
+    {
+        Assert.Equal(1200, Assert.IsType<BuiltInType<int>>(TextType.Find("i32")).Read(JsonElement.Parse("""{"value":1200.0}"""), "value"));
+        Assert.NotNull(TextType.Find("f64")?.Validate("1e400"));
+    }
+
+    [Fact]
     public void Values_of_other_releases_are_shown_with_their_own_members()
     {
         var (old, next) = (PostcardSerializer.Default.Encode(new Short(1)), PostcardSerializer.Default.Encode(new Longer(1, 9)));

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 using Mosaik.Codecs.Json;
 using Mosaik.Primitives;
@@ -29,7 +30,9 @@ internal sealed class BuiltInType<T>(string name, string expected, Func<string, 
     protected override T FromJson(JsonElement json)
     {
         var text = typeof(T) == typeof(string) ? JsonText.StringOf(json) : JsonText.Unquote(json);
-        return parse(text) is T value ? value : throw new FormatException(InvalidValueMessage(text));
+        return parse(text) is T value ? value
+            : ScalarText.TryParseInteger(json, out Int128 number) && parse(number.ToString(CultureInfo.InvariantCulture)) is T whole ? whole
+            : throw new FormatException(InvalidValueMessage(text));
     }
 
     private string InvalidValueMessage(string text) => $"'{text}' is not a valid {Name}; expected {expected}";

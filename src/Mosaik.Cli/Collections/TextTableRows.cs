@@ -83,8 +83,8 @@ internal sealed class TextTableRows<TKey, TValue>(Table<TKey, TValue> table, Tex
 
     private static RowLifetime LifetimeOf(JsonElement item) =>
         !item.TryGetProperty(TextField.Expiry, out var json) || json.ValueKind == JsonValueKind.Null ? default
-        : json.ValueKind == JsonValueKind.String && json.TryGetDateTime(out var time) && time.Kind != DateTimeKind.Unspecified
-            ? RowLifetime.Until(json.GetDateTimeOffset())
+        : ScalarText.NormalizeTime(json, needsZone: true) is { } time
+            ? RowLifetime.Until(time.GetDateTimeOffset())
             : throw new FormatException($"'{TextField.Expiry}' must be a time with a zone, such as \"2030-01-31T12:00:00Z\"");
 
     private TKey Parse(string text)

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Numerics;
 using System.Text.Json;
+using Mosaik.Codecs.Json;
 
 namespace Mosaik.Cli.Collections;
 
@@ -16,7 +17,7 @@ internal abstract class TextType(string name, string wireName)
         Integer<int>("i32"),
         new BuiltInType<double>(
             "f64", "a number such as 3812.5",
-            static text => double.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var value) ? value : null, Format),
+            static text => ScalarText.TryParseNumber(text, out double value) ? value : null, Format),
         new BuiltInType<bool>(
             "bool", "true or false", static text => bool.TryParse(text, out var value) ? value : null, static value => value ? "true" : "false"),
     ];

@@ -38,5 +38,7 @@ internal class ValueConverter<T, TCodec> : PostcardConverter<T>
     internal sealed override MemberReader<TOwner> CreateMemberReader<TOwner>(Setter<TOwner, T> setter) =>
         new ValueMemberReader<TOwner, T, TCodec>(setter);
 
-    internal override LayoutNode Describe(LayoutBuilder builder) => BuiltInLayouts.Of(typeof(T), builder);
+    internal override LayoutNode Describe(LayoutBuilder builder) => typeof(TCodec) == typeof(NullableStringCodec)
+        ? BuiltInLayouts.Of(typeof(T), builder) with { Size = BuiltInLayouts.NullableString }
+        : BuiltInLayouts.Of(typeof(T), builder);
 }

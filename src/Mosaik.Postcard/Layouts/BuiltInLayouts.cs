@@ -12,6 +12,12 @@ namespace Mosaik.Postcard.Layouts;
 /// </summary>
 internal static class BuiltInLayouts
 {
+    /// <summary>
+    /// Values of <see cref="LayoutNode.Size"/> for a scalar. They distinguish types that share a name but accept different values, so that
+    /// the CLI can validate writes. No release compares the sizes of scalars.
+    /// </summary>
+    public const int NullableString = 1, Utf16Char = 2, NonNullJson = 3, ObjectJson = 4, ArrayJson = 5;
+
     public static LayoutNode Of(Type type, LayoutBuilder builder) =>
         type == typeof(short) ? Integer(NodeKind.Signed, "short", 16)
         : type == typeof(int) ? Integer(NodeKind.Signed, "int", 32)
@@ -22,7 +28,14 @@ internal static class BuiltInLayouts
         : type == typeof(ulong) || type == typeof(nuint) ? Integer(NodeKind.Unsigned, "ulong", 64)
         : type == typeof(UInt128) ? Integer(NodeKind.Unsigned, "UInt128", 128)
         : IsBuffer(type) ? builder.Container(NodeKind.Sequence, BuiltInConverters.Find(typeof(byte))!) // byte is built in
-        : new LayoutNode(NodeKind.Scalar, NameOf(type), []);
+        : new LayoutNode(NodeKind.Scalar, NameOf(type), [], VariantOf(type));
+
+    private static int VariantOf(Type type) =>
+        type == typeof(char) ? Utf16Char
+        : type == typeof(JsonNode) ? NonNullJson
+        : type == typeof(JsonObject) ? ObjectJson
+        : type == typeof(JsonArray) ? ArrayJson
+        : 0;
 
     private static LayoutNode Integer(NodeKind kind, string name, int bits) => new(kind, name, [], bits);
 

@@ -65,7 +65,7 @@ internal enum LayoutUse : byte
 /// <param name="Kind">The kind of type.</param>
 /// <param name="Name">The type's name, without its namespace. Compatibility checks ignore the name, except for scalar types.</param>
 /// <param name="Members">The members, cases, or element types.</param>
-/// <param name="Size">The width of an integer in bits, or the length of an inline array.</param>
+/// <param name="Size">The width of an integer in bits, the length of an inline array, or a scalar's variant (<see cref="BuiltInLayouts"/>).</param>
 internal sealed record LayoutNode(NodeKind Kind, string Name, ImmutableArray<LayoutMember> Members, int Size = 0)
 {
     /// <summary>Whether members are identified by their tags rather than by their positions.</summary>

@@ -48,7 +48,8 @@ public sealed partial class CorpusTests(ITestOutputHelper output)
 
         Of<Notice>(new Refunded(7, 30), "[JsonDerivedType(typeof(Refunded)"), Of<List<Notice>>([new Canceled(7)], "List[] is of type Canceled", isNeverWritten: true),
         Of<IEvent>(new Notice(1), "IEvent"), Of(new Aggregate().Raise(), "Aggregate.Events"), Of(new Wallet().Add(5), "Wallet.Euros"), Of(new Taxed(1), "Taxed.Price"),
-        Of(new Secret(1), "Secret.", isNeverWritten: true), Of(Ticket.For(1), "JsonConstructor"), Of(new Page { Total = 9 }, "Page.Total", isNeverWritten: true),
+        Of(new Secret(1), "Secret.", isNeverWritten: true), Of(Ticket.For(1), "Add [JsonConstructor]"), Of(new Page { Total = 9 }, "Page.Total", isNeverWritten: true),
+        Of(new Envelope<Ticket[]>([Ticket.For(1)]), "Ticket has no constructor"),
         Of(new BigInteger(12345), "JsonConverter for BigInteger"), Of(new Complex(1, 2), "JsonConverter for Complex"), Of(new Rune('a'), "Rune"), Of(IPAddress.Loopback, ""),
         Of(new StringBuilder("a"), "StringBuilder", isNeverWritten: true), Of(new Stack<int>(Numbers), "reverse"), Of(ImmutableStack.Create(Numbers), "reverse"),
         Of(new Envelope<string>("\ud83d"), "surrogate", isNeverWritten: true), Of(double.NaN, "infinity"), Of(new int[1, 1], "not supported"),

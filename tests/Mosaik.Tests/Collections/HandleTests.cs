@@ -69,7 +69,7 @@ public sealed class HandleTests : IDisposable
         var error = Assert.Throws<MosaikConfigurationException>(() => node.Collections.Register<UniqueId>("ids") is { } first
             ? node.Collections.Register<NetworkId>("ids")
             : null);
-        Assert.Contains("same wire names", error.Message, StringComparison.Ordinal);
+        Assert.Contains("is already open on this node with UniqueId.", error.Message, StringComparison.Ordinal);
     });
 
     [Fact]

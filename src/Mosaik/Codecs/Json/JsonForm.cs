@@ -29,7 +29,7 @@ internal abstract class JsonForm
         : Opaque;
 
     /// <summary>
-    /// Converts an encoded value to one line of JSON. Returns null if the value would not round-trip through <see cref="FromJson"/>.
+    /// Converts an encoded value to one line of JSON. Returns null if JSON cannot represent the value without loss.
     /// </summary>
     public string? ToJson(ReadOnlyMemory<byte> bytes)
     {
@@ -97,7 +97,7 @@ internal abstract class JsonForm
 
             // Verify the round trip. Only a prefix must match, because encoding appends defaults for fields that were added after the value
             // was written.
-            return !text.Any(char.IsControl) && FromJson(json.RootElement).AsSpan().StartsWith(bytes.Span) ? text : null;
+            return !text.Any(char.IsControl) && new LayoutEncoder(layout, allowsRemoved: true).Encode(json.RootElement, type).AsSpan().StartsWith(bytes.Span) ? text : null;
         }
     }
 }

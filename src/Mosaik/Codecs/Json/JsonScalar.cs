@@ -4,6 +4,7 @@ using System.Net;
 using System.Numerics;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Mosaik.Postcard;
 using Mosaik.Postcard.Layouts;
 
@@ -31,18 +32,25 @@ internal abstract class JsonScalar(bool isText)
         ["IPAddress"] = new Parsed<IPAddress>(IPAddress.Parse, static address => address.ToString()),
         ["IPEndPoint"] = new Parsed<IPEndPoint>(IPEndPoint.Parse, static address => address.ToString()),
         ["char"] = new ValidatedString<Rune>(),
-        ["timestamp"] = new ValidatedString<DateTimeOffset>(),
+        ["timestamp"] = new ValidatedString<DateTimeOffset>(ScalarText.NormalizeOffset),
         ["DateOnly"] = new ValidatedString<DateOnly>(),
         ["TimeOnly"] = new ValidatedString<TimeOnly>(),
         ["Uri"] = new ValidatedString<Uri>(),
         ["Version"] = new ValidatedString<Version>(),
-        ["JSON"] = new Embedded(),
+        ["JSON"] = new Embedded<JsonElement>(),
     }.ToFrozenDictionary(StringComparer.Ordinal);
 
     public bool IsText => isText;
 
     /// <summary>Returns the converter for a layout node, or null if the node is not a scalar that this version knows.</summary>
-    public static JsonScalar? Of(LayoutNode node) => node.Kind == NodeKind.Scalar ? ByName.GetValueOrDefault(node.Name) : null;
+    public static JsonScalar? Of(LayoutNode node) => node.Kind != NodeKind.Scalar ? null : (node.Name, node.Size) switch
+    {
+        ("char", BuiltInLayouts.Utf16Char) => new ValidatedString<char>(),
+        ("JSON", BuiltInLayouts.NonNullJson) => new Embedded<JsonNode>(),
+        ("JSON", BuiltInLayouts.ObjectJson) => new Embedded<JsonObject>(),
+        ("JSON", BuiltInLayouts.ArrayJson) => new Embedded<JsonArray>(),
+        _ => ByName.GetValueOrDefault(node.Name),
+    };
 
     /// <summary>Reads a postcard value and writes it as JSON. Returns false if the bytes are invalid.</summary>
     public abstract bool TryDecode(ref PostcardReader reader, Utf8JsonWriter json);
@@ -53,8 +61,8 @@ internal abstract class JsonScalar(bool isText)
     public abstract void Encode(JsonElement json, ref PostcardWriter writer);
 
     private static Parsed<T> Number<T>()
-        where T : INumber<T> => new(
-        static text => T.Parse(text, NumberStyles.Float, CultureInfo.InvariantCulture),
+        where T : struct, INumber<T> => new(
+        static text => ScalarText.TryParseNumber(text, out T number) ? number : throw new FormatException(),
         static value => value.ToString(null, CultureInfo.InvariantCulture),
         isText: false);
 
@@ -79,10 +87,10 @@ internal abstract class JsonScalar(bool isText)
     }
 
     /// <summary>
-    /// Converts a type that postcard encodes as a string. The string is validated but not normalized, because several .NET types share one
+    /// Converts a type that postcard encodes as a string. A valid string is not normalized, because several .NET types share one
     /// encoding, and normalizing with one type could lose details that another type preserves.
     /// </summary>
-    private sealed class ValidatedString<T>() : JsonScalar(isText: true)
+    private sealed class ValidatedString<T>(Func<string, string>? repair = null) : JsonScalar(isText: true)
     {
         public override bool TryDecode(ref PostcardReader reader, Utf8JsonWriter json)
         {
@@ -92,10 +100,14 @@ internal abstract class JsonScalar(bool isText)
             return true;
         }
 
-        public override void Encode(JsonElement json, ref PostcardWriter writer) => WriteChecked<T>(JsonText.StringOf(json), ref writer);
+        public override void Encode(JsonElement json, ref PostcardWriter writer)
+        {
+            var text = JsonText.StringOf(json);
+            WriteChecked<T>(repair?.Invoke(text) ?? text, ref writer);
+        }
     }
 
-    private sealed class Embedded() : JsonScalar(isText: false)
+    private sealed class Embedded<T>() : JsonScalar(isText: false)
     {
         public override bool TryDecode(ref PostcardReader reader, Utf8JsonWriter json)
         {
@@ -107,7 +119,7 @@ internal abstract class JsonScalar(bool isText)
         }
 
         public override void Encode(JsonElement json, ref PostcardWriter writer) =>
-            WriteChecked<JsonElement>(json.GetRawText() is var raw && raw.Any(char.IsControl) ? JsonText.Write(json.WriteTo) : raw, ref writer);
+            WriteChecked<T>(json.GetRawText() is var raw && raw.Any(char.IsControl) ? JsonText.Write(json.WriteTo) : raw, ref writer);
     }
 
     private static void WriteChecked<T>(string text, ref PostcardWriter writer)

@@ -9,7 +9,8 @@ namespace Mosaik.Codecs.Json;
 /// Converts JSON to one postcard value, using a layout (schema) instead of a .NET type. It is the inverse of <see cref="LayoutDecoder"/>.
 /// </summary>
 /// <param name="layout">The layout, which is untrusted.</param>
-internal sealed class LayoutEncoder(Layout layout)
+/// <param name="allowsRemoved">Whether to accept enum members and union cases that only other application releases can read.</param>
+internal sealed class LayoutEncoder(Layout layout, bool allowsRemoved = false)
 {
     // The field names from the root to the current value. An exception leaves the path in place, so that the error message can include it.
     private readonly List<string> _path = [];
@@ -58,11 +59,10 @@ internal sealed class LayoutEncoder(Layout layout)
 
     private static void EncodeInteger(JsonElement json, LayoutNode node, ref PostcardWriter writer)
     {
-        var text = JsonText.Unquote(json);
-        if (node.Kind == NodeKind.Signed && Int128.TryParse(text, CultureInfo.InvariantCulture, out var signed)
+        if (node.Kind == NodeKind.Signed && ScalarText.TryParseInteger(json, out Int128 signed)
             && (signed < 0 ? ~signed : signed) >> (node.Size - 1) == 0)
             writer.WriteInt128(signed);
-        else if (node.Kind == NodeKind.Unsigned && UInt128.TryParse(text, CultureInfo.InvariantCulture, out var unsigned) && unsigned >> (node.Size - 1) <= 1)
+        else if (node.Kind == NodeKind.Unsigned && ScalarText.TryParseInteger(json, out UInt128 unsigned) && unsigned >> (node.Size - 1) <= 1)
             writer.WriteUInt128(unsigned);
         else
             throw NotA(node.Name, json);
@@ -92,6 +92,13 @@ internal sealed class LayoutEncoder(Layout layout)
         if (++_depth >= JsonText.MaxDepth)
             throw new FormatException("the value is nested too deeply");
         var node = layout.Nodes[type];
+        if (!allowsRemoved && node.IsTagged)
+            node = node with { Members = node.Members.RemoveAll(static member => member.IsRemoved) };
+
+        // Count the nesting levels as the application's converters do, because they refuse to read beyond their limit.
+        var isNested = node.Kind is NodeKind.Sequence or NodeKind.Set or NodeKind.Array or NodeKind.Map or NodeKind.Record;
+        if (isNested)
+            writer.Enter();
         switch (node.Kind)
         {
             case NodeKind.Signed or NodeKind.Unsigned:
@@ -122,12 +129,14 @@ internal sealed class LayoutEncoder(Layout layout)
                 break;
         }
 
+        if (isNested)
+            writer.Leave();
         _depth--;
     }
 
     private void EncodeElement(JsonElement json, int type, ref PostcardWriter writer)
     {
-        if (json.ValueKind == JsonValueKind.Null && LayoutDecoder.IsScalar(layout.Nodes[type], "string"))
+        if (json.ValueKind == JsonValueKind.Null && layout.Nodes[type] is { Kind: NodeKind.Scalar, Name: "string", Size: BuiltInLayouts.NullableString })
             writer.WriteRaw(LayoutDecoder.NullString);
         else
             Encode(json, type, ref writer);

@@ -74,6 +74,10 @@ internal static class NamedLayout
         var arguments = Array.ConvertAll(Split(inner), argument => Add(argument, nodes, depth + 1));
         if (arguments.Length != (kind == NodeKind.Map ? 2 : 1) || Array.Exists(arguments, static type => type is null))
             return null;
+
+        // Outside of a record there are no nullability annotations, so list elements and dictionary values may be null strings.
+        if (kind is NodeKind.Sequence or NodeKind.Map && LayoutDecoder.IsScalar(nodes[^1], "string"))
+            nodes[^1] = nodes[^1] with { Size = BuiltInLayouts.NullableString };
         nodes.Add(new LayoutNode(kind, "", [.. arguments.Select(static type => new LayoutMember("", type.GetValueOrDefault()))]));
         return nodes.Count - 1;
     }

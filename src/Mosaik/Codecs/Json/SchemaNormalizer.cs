@@ -94,8 +94,7 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
             nameof(TimeSpan) => Quoted(TimeSpan.TryParseExact(text, "c", Invariant, out var span) && text.Contains(':', StringComparison.Ordinal), span.ToString("c")),
 
             // A DateTimeOffset must specify its UTC offset. Otherwise, each replica would interpret it in the replica's local time zone.
-            nameof(DateTime) or nameof(DateTimeOffset) => JsonText.Quote(text.Replace(' ', 'T').Replace('/', '-').ToUpperInvariant()) is var iso && isText
-                && JsonElement.Parse(iso).TryGetDateTime(out var instant) && (node.Name == nameof(DateTime) || instant.Kind != DateTimeKind.Unspecified) ? iso : null,
+            nameof(DateTime) or nameof(DateTimeOffset) => ScalarText.NormalizeTime(json, needsZone: node.Name == nameof(DateTimeOffset))?.GetRawText(),
             "Byte[]" or "Memory" or "ReadOnlyMemory" => Quoted(isText && json.TryGetBytesFromBase64(out _), text),
             "JsonObject" when json.ValueKind != JsonValueKind.Object => null,
             "JsonArray" when json.ValueKind != JsonValueKind.Array => null,
@@ -105,12 +104,11 @@ internal sealed class SchemaNormalizer(Layout schema, Utf8JsonWriter writer)
 
         string? Quoted(bool isValid, string value) => isValid && isText ? JsonText.Quote(value) : null;
 
-        // Reject quoted integers that contain a period: "1.000" means one thousand in some locales.
         string? Integer<T>()
-            where T : struct, INumber<T> => isText && text.Contains('.', StringComparison.Ordinal) ? null : Number<T>();
+            where T : struct, INumber<T> => ScalarText.TryParseInteger(json, out T number) ? number.ToString(null, Invariant) : null;
 
         string? Number<T>()
-            where T : struct, INumber<T> => !T.TryParse(text, NumberStyles.Float, Invariant, out var number) ? null
+            where T : struct, INumber<T> => !ScalarText.TryParseNumber(text, out T number) ? null
             : T.IsFinite(number) ? number.ToString(null, Invariant) : Quoted(node.Size == JsonLayout.UsesNames, number.ToString(null, Invariant));
     }
 

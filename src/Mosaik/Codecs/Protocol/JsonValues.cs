@@ -58,8 +58,12 @@ internal sealed class JsonValues<T>(DatumFormat format, JsonDatumCodec<T> codec,
     }
 
     /// <inheritdoc/>
-    protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) =>
-        codec.Decode(bytes, out _) ?? new InvalidDataException("The JSON value is null.");
+    protected override Exception GetDecodeError(ReadOnlySpan<byte> bytes) => codec.Decode(bytes, out _) switch
+    {
+        NotSupportedException error when codec.Contract.TypesWithoutConstructor([]).FirstOrDefault(type => error.Message.Contains($"'{type}'", StringComparison.Ordinal)) is { } found =>
+            new NotSupportedException($"{found.DisplayName()} has no constructor that the serializer can use. Add [JsonConstructor] to one constructor, which may be private.", error),
+        var error => error ?? new InvalidDataException("The JSON value is null."),
+    };
 
     private JsonView View(ReadOnlySpan<byte> json, ReadOnlySpan<byte> known)
     {

@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -48,6 +49,33 @@ internal static class JsonContracts
             FieldInfo => type.Options.IgnoreReadOnlyFields,
             _ => type.Options.IgnoreReadOnlyProperties,
         });
+
+    /// <summary>
+    /// Whether a deserialized property of a nullable or reference type can be set to null. An annotation alone does not forbid null,
+    /// because applications do store null in non-nullable properties, and their exports must remain importable.
+    /// </summary>
+    public static bool AcceptsNull(this JsonPropertyInfo property)
+    {
+        if (property is { Set: null, AssociatedParameter: null } or { IsSetNullable: false, Options.RespectNullableAnnotations: true })
+            return false;
+        if (property.IsGetNullable || property.Contract()?.Kind is not (JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary))
+            return true;
+
+        // A type relies on a collection that it wraps in a getter, or that callers cannot assign.
+        var isWrapped = property.AttributeProvider is PropertyInfo { GetMethod: { } getter, CanWrite: false } && !getter.IsDefined(typeof(CompilerGeneratedAttribute));
+        return !isWrapped && property is not { AssociatedParameter: null, AttributeProvider: PropertyInfo { CanWrite: false } or FieldInfo { IsInitOnly: true } };
+    }
+
+    /// <summary>Returns the concrete types, among this type and those nested in it, that have no constructor that the serializer can use.</summary>
+    public static IEnumerable<Type> TypesWithoutConstructor(this JsonTypeInfo? type, HashSet<Type> seen)
+    {
+        if (type is null || !seen.Add(type.Type))
+            return [];
+        if (type.HasProperties() && type is { CreateObject: null, ConstructorAttributeProvider: null, Type.IsAbstract: false, PolymorphismOptions: null })
+            return [type.Type];
+        var cases = type.PolymorphismOptions?.DerivedTypes.Select(derived => type.Options.ContractOf(derived.DerivedType)) ?? [];
+        return type.Properties.Where(type.Reads).Select(Contract).Concat(cases).Append(type.Element()).SelectMany(inner => inner.TypesWithoutConstructor(seen));
+    }
 
     public static JsonIgnoreCondition? IgnoreCondition(this JsonPropertyInfo property) =>
         (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>(inherit: false)?.Condition;

@@ -156,6 +156,6 @@ internal sealed class JsonLayout
         LayoutMember Element() => Member("", type.Element(), AllowsNull(type.ElementType));
 
         LayoutMember Property(JsonPropertyInfo property) => !type.Reads(property) || (property.Get is null && property.Set is null) ? new(property.Name, Opaque, Computed) : Member(
-            property.Name, property.Contract(), AllowsNull(property.PropertyType) && (property.IsSetNullable || !options.RespectNullableAnnotations), property.IsRequired ? Required : Optional);
+            property.Name, property.Contract(), AllowsNull(property.PropertyType) && property.AcceptsNull(), property.IsRequired ? Required : Optional);
     }
 }

@@ -81,9 +81,27 @@ internal static class JsonSetters
             else if (field.IsInitOnly && lists.Length > 0 && value is IEnumerable elements
                 && ListBehind(initial) is { } list && Array.Exists(lists, other => ReferenceEquals(other.GetValue(owner), list)))
                 Refill(list, elements);
-            else if (initial is null || value is null || !(isOpaque || IsUnchanged(owner, value)))
+            else if (value is null)
+                SetNull(owner, initial);
+            else if (initial is null || !(isOpaque || IsUnchanged(owner, value)))
                 field.SetValue(owner, value is IEnumerable view && !type.IsInstanceOfType(value) ? Copy(view) ?? initial : value);
         };
+
+        // A getter such as _tags.AsReadOnly() throws if its field is null. The application cannot have written that null, so treat the
+        // property as absent, which keeps the rest of the value readable.
+        void SetNull(object owner, object? initial)
+        {
+            field.SetValue(owner, null);
+            try
+            {
+                if (initial is not null)
+                    _ = property.Get?.Invoke(owner);
+            }
+            catch (Exception error) when (error is not OutOfMemoryException)
+            {
+                field.SetValue(owner, initial);
+            }
+        }
 
         bool IsUnchanged(object owner, object value)
         {

@@ -1,6 +1,7 @@
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol;
 using Mosaik.Networking;
+using Mosaik.Postcard;
 using Mosaik.Primitives;
 
 namespace Mosaik.Services.Driver;
@@ -50,7 +51,7 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
                     throw new InvalidOperationException($"\"{store:N}\" is still closing on this node. Await its DisposeAsync before you open it again.");
                 OptionCheck.Require(
                     instance.Definition.Types.SequenceEqual(types), NamesOf(types),
-                    $"are not the types that \"{store:N}\" was opened with ({NamesOf(instance.Definition.Types)}), although they have the same wire names");
+                    $"cannot be used for \"{store:N}\", which is already open on this node with {NamesOf(instance.Definition.Types)}. Use the same types, or another name");
                 share?.Invoke((T)instance);
             }
             else
@@ -62,7 +63,7 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
             return (T)instance;
         }
 
-        static string NamesOf(Type[] types) => string.Join(", ", types.Select(static type => type.Name));
+        static string NamesOf(Type[] types) => string.Join(", ", types.Select(static type => type.DisplayName()));
     }
 
     /// <summary>Releases a handle, and closes the instance if this was the last handle.</summary>

@@ -19,7 +19,9 @@ internal sealed partial class HealthAnalyzer
             return;
         var (worst, (usage, fix)) = full.MaxBy(static node => node.Quota.Usage.Percent);
         var groups = _overview.Groups.Where(group => IsMember(group, worst)).ToList();
-        var older = _overview.Nodes.Where(node => node.Quotas is null && IsUp(node.Id) && groups.Exists(group => IsMember(group, node.Id))).ToList();
+
+        // A current release also omits its quotas if it does not measure its process, but then it reports no working set either.
+        var older = _overview.Nodes.Where(node => node is { Quotas: null, Memory: not null } && IsUp(node.Id) && groups.Exists(group => IsMember(group, node.Id))).ToList();
         _problems.Add(new Problem(
             Level.Degraded,
             $"The {resource} quota of {NamesOf(full.Select(static node => node.Id))} is full or nearly full.",
