@@ -13,7 +13,7 @@ internal static class ScalarText
         T.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out number) && (T.IsFinite(number) || !text.Any(char.IsAsciiDigit));
 
     /// <summary>
-    /// Parses a whole number, such as 1200, 1200.0 or "1200". A quoted number must not contain a period, because "1.000" means one thousand
+    /// Parses an integer, such as 1200, 1200.0 or "1200". A quoted number must not contain a period, because "1.000" means one thousand
     /// in some locales.
     /// </summary>
     public static bool TryParseInteger<T>(JsonElement json, out T number)
