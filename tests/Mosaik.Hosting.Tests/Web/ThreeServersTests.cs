@@ -206,7 +206,7 @@ public sealed class ThreeServersTests(ThreeServersTests.Farm farm) : IClassFixtu
     {
         using var host = Hosts.Build(static services => services.AddSignalR().AddMosaik());
         var error = Assert.Throws<InvalidOperationException>(host.Services.GetRequiredService<HubLifetimeManager<ChatHub>>);
-        Assert.Contains("builder.Services.AddMosaik(", error.Message);
+        Assert.Contains("services.AddMosaik(", error.Message);
     }
 
     /// <summary>Returns the string value of a property in the next JSON message that has it.</summary>
