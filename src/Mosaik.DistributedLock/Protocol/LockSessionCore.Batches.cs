@@ -13,7 +13,7 @@ internal sealed partial class LockSessionCore
     /// </summary>
     private const int MaxWastedGrants = 4;
 
-    /// <summary>For a congested lock, a batch includes one new waiter per permit plus this many extra waiters.</summary>
+    /// <summary>For a congested lock, this node keeps one recent waiter per permit in the queue, plus this many.</summary>
     private const int ExtraWaiters = 4;
 
     private static readonly TimeSpan CongestionTime = TimeSpan.FromSeconds(1);
@@ -85,13 +85,15 @@ internal sealed partial class LockSessionCore
     private HashSet<Claim> RelieveCongestion()
     {
         HashSet<Claim> postponed = [];
+        var queued = _claims.Values.Where(static claim => claim is { WasSent: true, Phase: ClaimPhase.Requested or ClaimPhase.Queued })
+            .CountBy(static claim => claim.Target).ToDictionary();
         foreach (var claims in _unsent.Select(number => _claims[number]).ToLookup(static claim => claim.Target).Where(claims => _congested.GetValueOrDefault(claims.Key) > Now))
         {
             // Send the newest waiters, which have the most time left. Also send the oldest waiter, so that a caller with a long timeout
             // does not starve.
             var waiters = claims.Where(static claim => claim is { Waits: true, WasSent: false }).ToList();
             var permits = claims.Key is Ticket ticket ? ticket.Kind == TicketKind.Read ? MaxBatch : ticket.Permits : 1;
-            var limit = Math.Clamp(permits, 1, MaxBatch) + ExtraWaiters;
+            var limit = Math.Max(0, Math.Clamp(permits, 1, MaxBatch) + ExtraWaiters - queued.GetValueOrDefault(claims.Key));
             postponed.UnionWith(waiters.Skip(1).SkipLast(limit));
             if (waiters.Count > limit + 1)
                 _congested[claims.Key] = Now + CongestionTime;
