@@ -76,8 +76,12 @@ public sealed class BatchTests
         var waiters = Enumerable.Range(0, 60).Select(_ => _session.Open("a", waits: true, this)).ToList();
         Commit();
         Assert.Equal([waiters[0], .. waiters[^5..]], waiters.Where(static claim => claim.WasSent));
-        for (var round = 1; round < 10; round++)
+        for (var oldest = 2; oldest <= 55; oldest++)
+        {
             Commit();
+            Assert.Equal([.. waiters[..oldest], .. waiters[^5..]], waiters.Where(static claim => claim.WasSent));
+        }
+
         Assert.Equal(waiters.Count, _table.Count);
     }
 

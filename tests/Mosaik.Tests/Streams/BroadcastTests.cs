@@ -178,7 +178,7 @@ public sealed class BroadcastTests : IDisposable
         foreach (var datum in datums)
             await sender.SendAsync(datum);
         Assert.Equal(["a", "gap", "b", "gap"], await listener.Take(4).Select(static m => m.IsGap ? "gap" : m.Datum).ToListAsync());
-        Assert.Contains("not a valid String", Assert.Single(log.Lines, static line => line.Id == 3040).Text);
+        Assert.Contains("not a valid string", Assert.Single(log.Lines, static line => line.Id == 3040).Text);
         await Assert.ThrowsAsync<DatumTooLargeException>(async () => await listener.SendAsync(new string('x', 1000)));
     });
 
