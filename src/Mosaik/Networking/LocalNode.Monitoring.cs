@@ -20,6 +20,9 @@ public sealed partial class LocalNode
     /// </summary>
     internal ContactFaults Faults { get; }
 
+    /// <summary>The conditions that this node's modules report to the health evaluation.</summary>
+    internal FindingSources Findings { get; } = new();
+
     /// <summary>Called on any thread when a connection opens for gossip, a stream or a group. Must not block or throw.</summary>
     internal Action<PeerId>? ActivePeerConnected { get; set; }
 
