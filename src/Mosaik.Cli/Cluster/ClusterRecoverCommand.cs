@@ -69,7 +69,7 @@ internal static class ClusterRecoverCommand
     {
         var missing = recoveries.SelectMany(static recovery => recovery.Member.DisconnectedVoters).Select(voter => session.NameOf(voter.PeerId)).ToList();
         yield return $"Acknowledged writes that reached only the missing voters{(missing.Count > 0 ? $" ({Phrases.List(missing)})" : "")} will be lost. "
-            + "Their revisions and fencing tokens may be issued again, and their jobs may run again.";
+            + "Their jobs may run again.";
         yield return "If the missing voters are still running behind a network partition, stop them first: their writes are discarded when it heals.";
         if (recoveries.Exists(static recovery => recovery.Member.Committed < recovery.Member.Log.Index))
             yield return "The entries after COMMITTED will be applied, even if their callers received an error.";

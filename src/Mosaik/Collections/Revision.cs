@@ -9,7 +9,8 @@ namespace Mosaik.Collections;
 /// </summary>
 /// <remarks>
 /// The revision increases with every batch of writes. It can decrease only when this node's log is replaced by another member's log, for
-/// example after a network partition.
+/// example after a network partition. A restore or recovery of a collection with a quorum raises the revision above those of all discarded
+/// writes, so store revisions as 64-bit numbers.
 /// </remarks>
 /// <param name="Value">The log index.</param>
 public readonly partial record struct Revision(ulong Value) : IComparable<Revision>

@@ -17,17 +17,31 @@ public readonly record struct TableCheckpoint
     private const ulong Extended = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, MaxRemaining = (1 << RemainingBits) - 1;
     private const ulong LowLag = (1 << LowLagBits) - 1, NoScan = (1 << 24) - 1;
 
-    private readonly ulong _observed, _delivered;
+    // The revisions of a restored table need 53 bits. A wide checkpoint therefore keeps only the time of the epoch id, and spreads ScanStart
+    // and Remaining over the high bits of all three numbers.
+    private const int WideRevisionBits = 53, SpareBits = 9, EpochTimeBits = 44;
+    private const ulong Wide = 1UL << 62, MaxWideRevision = (1UL << WideRevisionBits) - 1, Spare = (1 << SpareBits) - 1, EpochTime = (1UL << EpochTimeBits) - 1;
+
+    private readonly ulong _epoch, _observed, _delivered;
 
     internal TableCheckpoint(ulong epoch, ulong observed, ulong delivered, ulong scanStart = 0, int remaining = 0)
     {
-        (Epoch, _observed, _delivered) = (epoch, observed, delivered);
+        (_epoch, _observed, _delivered) = (epoch, observed, delivered);
         var isScanning = scanStart > delivered;
         var lag = isScanning ? observed - scanStart : NoScan;
-        if ((isScanning ? lag < NoScan : remaining > 0) && observed <= MaxRevision && (ulong)remaining <= MaxRemaining)
+        if (!(isScanning ? lag < NoScan : remaining > 0) || (ulong)remaining > MaxRemaining)
+            return;
+        if (observed <= MaxRevision)
         {
             _observed |= Extended | ((lag & LowLag) << RevisionBits);
             _delivered |= (((lag >> LowLagBits) << RemainingBits) | (uint)remaining) << RevisionBits;
+        }
+        else if (observed <= MaxWideRevision)
+        {
+            var progress = (lag << RemainingBits) | (uint)remaining;
+            _epoch = (epoch & EpochTime) | ((progress >> (2 * SpareBits)) << EpochTimeBits);
+            _observed |= Wide | (((progress >> SpareBits) & Spare) << WideRevisionBits);
+            _delivered |= (progress & Spare) << WideRevisionBits;
         }
     }
 
@@ -35,18 +49,15 @@ public readonly record struct TableCheckpoint
     /// <exception cref="FormatException">The assigned text is not a checkpoint.</exception>
     public string Token
     {
-        get => string.Create(CultureInfo.InvariantCulture, $"{Epoch:x}-{_observed:x}-{_delivered:x}");
+        get => string.Create(CultureInfo.InvariantCulture, $"{_epoch:x}-{_observed:x}-{_delivered:x}");
         init => this = Parse(value);
     }
 
-    /// <summary>The id of the epoch (leader term) in which the checkpoint was issued.</summary>
-    internal ulong Epoch { get; }
-
     /// <summary>The table's revision when the checkpoint was issued.</summary>
-    internal ulong Observed => IsExtended ? _observed & MaxRevision : _observed;
+    internal ulong Observed => IsExtended ? _observed & RevisionMask : _observed;
 
     /// <summary>The revision up to which changes have been delivered to the reader.</summary>
-    internal ulong Delivered => IsExtended ? Math.Min(_delivered & MaxRevision, Observed) : _delivered;
+    internal ulong Delivered => IsExtended ? Math.Min(_delivered & RevisionMask, Observed) : _delivered;
 
     /// <summary>
     /// If the reader is still receiving the full set of rows after a reset, the table's revision at that reset; otherwise, 0. The reader
@@ -55,11 +66,20 @@ public readonly record struct TableCheckpoint
     internal ulong ScanStart => IsExtended && Lag < Math.Min(NoScan, Observed) ? Observed - Lag : 0;
 
     /// <summary>How many changes of the next revision have yet to be delivered. Zero means that the whole revision must be delivered.</summary>
-    internal int Remaining => IsExtended ? (int)((_delivered >> RevisionBits) & MaxRemaining) : 0;
+    internal int Remaining => IsExtended ? (int)((IsWide ? WideProgress : _delivered >> RevisionBits) & MaxRemaining) : 0;
 
-    private bool IsExtended => _observed >= Extended;
+    private bool IsExtended => _observed >= Wide;
 
-    private ulong Lag => ((_observed >> RevisionBits) & LowLag) | ((_delivered >> (RevisionBits + RemainingBits)) << LowLagBits);
+    private bool IsWide => _observed is >= Wide and < Extended;
+
+    private ulong RevisionMask => IsWide ? MaxWideRevision : MaxRevision;
+
+    private ulong WideProgress =>
+        ((_epoch >> EpochTimeBits) << (2 * SpareBits)) | (((_observed >> WideRevisionBits) & Spare) << SpareBits) | ((_delivered >> WideRevisionBits) & Spare);
+
+    private ulong Lag => IsWide
+        ? WideProgress >> RemainingBits
+        : ((_observed >> RevisionBits) & LowLag) | ((_delivered >> (RevisionBits + RemainingBits)) << LowLagBits);
 
     /// <summary>Parses a <see cref="Token"/>.</summary>
     /// <param name="token">The text.</param>
@@ -86,4 +106,7 @@ public readonly record struct TableCheckpoint
     /// <summary>Returns the <see cref="Token"/>.</summary>
     /// <returns>The string representation.</returns>
     public override string ToString() => Token;
+
+    /// <summary>Whether the checkpoint was issued in the epoch (leader term) with the given id.</summary>
+    internal bool IsFromEpoch(ulong id) => IsWide ? (id & EpochTime) == (_epoch & EpochTime) : id == _epoch;
 }

@@ -6,6 +6,24 @@ namespace Mosaik.Tests.Codecs;
 /// <content>When a source is sealed, and what continues in the meantime.</content>
 public sealed partial class MigrationTests
 {
+    [Fact]
+    public void A_target_that_is_restored_to_a_time_before_the_copy_is_copied_again() => _stored.Run(async () =>
+    {
+        var (hosts, _) = await FirstReleaseAsync();
+        var empty = Array.ConvertAll(hosts, static host => host.Node.Collections.Map<string, string>("new", Quorum with { AllowEmptyStart = true }));
+        await HasAsync(empty, 0);
+        await World.DelayAsync(1);
+        var (backup, peer) = (_stored.Copy(Assert.IsType<Mosaik.Simulation.Disks.FakeDisk>(hosts[0].Disk)), hosts[0].Node.Local.Id);
+        await HasAsync(await DeployAsync(hosts, Declared), 10);
+        await _stored.CutPowerAsync(hosts);
+        var folder = hosts[0].FolderOf(empty[0].GroupId);
+        folder.List().ToList().ForEach(folder.Delete);
+        Groups.Keeping.StoredWorld.Copy(backup.Root.Open("groups").Open($"{empty[0].GroupId}"), folder);
+        _stored.Restore(hosts[0], peer, [empty[0].GroupId]);
+
+        await HasAsync(await DeployAsync(hosts, Declared), 10);
+    });
+
     private static readonly CollectionOptions Alone = new() { Safety = Safety.Majority(1) };
     private static readonly CollectionOptions FromTable = Alone with
     {

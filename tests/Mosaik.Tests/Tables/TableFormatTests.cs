@@ -81,10 +81,12 @@ public sealed class TableFormatTests
         static bool Resets(TableCore table, TableCheckpoint after) => table.Freeze().ChangesAfter(after, null).Any(static change => change.Row is null);
     }
 
-    [Theory, InlineData(1), InlineData(7)]
-    public void A_paged_feed_gets_through_a_large_transaction_behind_the_horizon(int page)
+    [Theory, InlineData(1), InlineData(7), InlineData(7, true)]
+    public void A_paged_feed_gets_through_a_large_transaction_behind_the_horizon(int page, bool isRestored = false)
     {
         var table = new TableCore(TableLimits.Default with { Tombstones = 5 });
+        if (isRestored)
+            table.SkipNumbers(new(default, 1_800_000_000_000));
         table.Apply(Batch(1, [], [.. Enumerable.Range(0, 100).Select(static key => Set((byte)key))]).Encode(), term: 1, time: 1000);
         for (byte key = 90; key < 100; key++)
             Remove(key);
@@ -104,6 +106,8 @@ public sealed class TableFormatTests
         Assert.Equal((1, table.Freeze().Checkpoint), (resets, checkpoint));
         Assert.Equal(Enumerable.Range(1, 88).Select(static key => (byte)key), copy);
         Assert.Equal(9UL, TableCheckpoint.Parse(new TableCheckpoint(1, 16_000_000, 5, scanStart: 9, remaining: 9999).Token).ScanStart);
+        var wide = TableCheckpoint.Parse(new TableCheckpoint(ulong.MaxValue, (1UL << 52) + 16_000_000, 5, scanStart: 1UL << 52, remaining: 9999).Token);
+        Assert.Equal((1UL << 52, 5UL, 9999, true), (wide.ScanStart, wide.Delivered, wide.Remaining, wide.IsFromEpoch(ulong.MaxValue)));
 
         void Remove(byte key) => table.Apply(Batch(key + 2UL, [], new RowWrite(WriteKind.Remove, [key], [], default, 0)).Encode(), term: 1, time: 1000);
     }

@@ -124,6 +124,13 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
         Metrics.RecordSize(state.Items.Count);
     }
 
+    /// <summary>
+    /// Whether this replica contains the write with the given revision. Comparing revisions is not enough, because a restore skips the
+    /// revisions of the writes that it discards.
+    /// </summary>
+    public bool Includes(ulong revision) => revision == 0
+        || (Published.Revision >= revision && Group.When.Status.Current.Core is { Committed.IsZero: false } status && status.History?.HasSkipped(revision) != true);
+
     /// <summary>Records that a handle with a preference was opened (1) or closed (-1).</summary>
     public void CountWriter(LeadershipPreference? preference, int delta)
     {

@@ -2,6 +2,7 @@ using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Merging;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 
@@ -14,7 +15,7 @@ namespace Mosaik.Collections.Driver;
 [WireName("mosaik::collections::Machine")]
 internal sealed class CollectionMachine(
     UniqueId signature, CollectionSync sync, Replica replica, bool requiresExtendedPeers, Func<LeadershipPreference> preference)
-    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping, ILargeState, IFeatureLevels<byte[]>
+    : IStateMachine<byte[], Unit, Unit, bool>, IInPlaceMachine<bool>, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<byte[]>
 {
     /// <inheritdoc/>
     public UniqueId Signature => signature;
@@ -53,6 +54,9 @@ internal sealed class CollectionMachine(
     /// <inheritdoc/>
     /// <remarks>Called only for a collection with a quorum, when this member discards its log history to adopt a different history.</remarks>
     public void Reset() => replica.Install(default, LogCursor.Zero, new Installation(default, []));
+
+    /// <inheritdoc/>
+    public void SkipNumbers(NumberSkip skip) => replica.Publish?.Invoke(replica.Core.Freeze(skip.Target.Index.Value));
 
     /// <inheritdoc/>
     public bool TryUnload() => replica.TryUnload();

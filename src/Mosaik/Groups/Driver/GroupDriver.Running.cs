@@ -98,6 +98,7 @@ internal sealed partial class GroupDriver
             else
                 _core.Start(opened.HardState, opened.Log, opened.VoterSet, _context.Now, _batches.Current);
             _membership.Gate = settings.IsMajority ? new HistoryGate(_core, settings.Member, _parts.Log, _parts.Machine, opened?.History) : null;
+            Gate?.SkipDiscardedNumbers(_context.Now, _batches.Current);
             Gate?.Refresh(_context.Now, _batches.Current);
 
             // A node does not participate until its own tickets (credentials) have been validated.

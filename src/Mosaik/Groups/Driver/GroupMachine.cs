@@ -5,6 +5,7 @@ using Mosaik.Diagnostics;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Networking;
@@ -123,6 +124,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
     /// <inheritdoc/>
     public ILargeState? LargeState => Machine as ILargeState;
+
+    /// <inheritdoc/>
+    public IRenumberable? Renumberable => Machine as IRenumberable;
 
     public Type MachineType => Machine.GetType();
 

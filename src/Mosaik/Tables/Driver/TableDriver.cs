@@ -4,6 +4,7 @@ using Mosaik.Collections.Driver;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
 using Mosaik.Waiting;
@@ -114,6 +115,16 @@ internal sealed class TableDriver
         if (snapshot is null)
             Interlocked.Exchange(ref _historyDiscarded, new()).Cancel();
         Writer.Wake();
+    }
+
+    /// <inheritdoc cref="TableCore.SkipNumbers"/>
+    public void SkipNumbers(NumberSkip skip)
+    {
+        lock (_lock)
+        {
+            _core.SkipNumbers(skip);
+            _instance.Publish(_core.Freeze());
+        }
     }
 
     /// <summary>Releases the rows to free memory for an incoming snapshot. Runs on the group's event loop.</summary>

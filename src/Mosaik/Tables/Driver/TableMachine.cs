@@ -2,6 +2,7 @@ using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Driver.Clocks;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Primitives;
 using Mosaik.Tables.Protocol;
@@ -14,7 +15,7 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 [WireName("mosaik::collections::Table")]
 internal sealed class TableMachine(UniqueId signature, TableDriver driver)
-    : ICustomMachine, IFollowsCalendar, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<byte[]>
+    : ICustomMachine, IFollowsCalendar, ISnapshotable, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<byte[]>
 {
     public UniqueId Signature => signature;
 
@@ -31,6 +32,10 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     public IDatumCodec<byte[]> CommandCodec => Collections.Driver.CommandCodec.Instance;
 
     public List<ReadOnlyMemory<byte>> CopiedValues => driver.CopiedValues;
+
+    public ulong? Revision => driver.Read(static core => core.Revision);
+
+    public void SkipNumbers(NumberSkip skip) => driver.SkipNumbers(skip);
 
     public bool TryUnload() => driver.TryUnload();
 

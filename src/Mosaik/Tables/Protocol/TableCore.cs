@@ -202,7 +202,7 @@ internal sealed partial class TableCore(TableLimits limits)
         // Each term starts a new change feed epoch. The epoch id includes the time, because terms can repeat after a table is recreated or
         // restored from a backup.
         if (_epochs[^1].Term != _term)
-            _epochs = [.. _epochs.TakeLast(TableLimits.Epochs - 1), new Epoch((_term << 48) ^ (ulong)Time, _term, Revision)];
+            BeginEpoch(_term, Time);
         return ++Revision;
     }
 

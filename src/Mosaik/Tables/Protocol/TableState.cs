@@ -70,15 +70,15 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     private TableCheckpoint CheckpointAt(ulong delivered, ulong scanStart = 0, int remaining = 0) => new(epochs[^1].Id, Revision, delivered, scanStart, remaining);
 
     /// <summary>
-    /// Whether a checkpoint was issued by this state or one of its predecessors. The revision alone is not enough, because a restored or
-    /// recreated table reuses revisions.
+    /// Whether a checkpoint was issued by this state or one of its predecessors. The revision alone is not enough, because a restored table
+    /// skips revisions, and a recreated table reuses revisions.
     /// </summary>
     private bool DescendsFrom(TableCheckpoint checkpoint)
     {
         var end = Revision;
         for (var i = epochs.Length - 1; i >= 0; end = epochs[i--].After)
         {
-            if (epochs[i].Id == checkpoint.Epoch)
+            if (checkpoint.IsFromEpoch(epochs[i].Id))
                 return checkpoint.Observed <= end;
         }
 

@@ -111,6 +111,19 @@ internal sealed class StoredWorld : IDisposable
         return Assert.IsType<StorageException>(ended.InnerException);
     }
 
+    /// <summary>Makes a stopped host the only voter of groups with three voters, as <c>mosaik group restore</c> does.</summary>
+    public void Restore(Host host, PeerId peer, IEnumerable<GroupId> groups)
+    {
+        foreach (var id in groups)
+        {
+            var folder = new GroupFolder(host.FolderOf(id), id, Assert.IsType<GroupFile>(GroupFile.Read(host.FolderOf(id))), voters: 3);
+            var journal = folder.Open(new InMemoryLogStore(), mayQuarantine: false, _random, new SegmentSizes());
+            using var files = journal.Files;
+            folder.StartHistory(journal, isRestore: true, _random, World.Time.GetUtcNow());
+            GroupFolder.Recover(journal, peer);
+        }
+    }
+
     /// <summary>Copies the current files of a disk to a new disk.</summary>
     public FakeDisk Copy(FakeDisk disk)
     {
@@ -119,7 +132,7 @@ internal sealed class StoredWorld : IDisposable
         return copy;
     }
 
-    private static void Copy(IDisk from, IDisk to)
+    public static void Copy(IDisk from, IDisk to)
     {
         foreach (var name in from.List())
         {

@@ -52,7 +52,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         var term = target.Group.When.Status.Current.Core.Term;
         var storedRecord = await register.GetAsync(stop).ConfigureAwait(false);
         var record = storedRecord.HasValue ? MigrationRecord.Parse(storedRecord.Value) : null;
-        if (!await IsLeaderInTermAsync(term, stop).ConfigureAwait(false) || (record is { IsComplete: true } && target.State.Revision >= record.TargetRevision))
+        if (!await IsLeaderInTermAsync(term, stop).ConfigureAwait(false) || (record is { IsComplete: true } && target.Includes(record.TargetRevision)))
             return null;
         await source.CatchUpAsync(stop).ConfigureAwait(false);
         var isSealed = source.Shared.Group.IsSealed; // sealed means read-only; check this first, so that the state below is final
@@ -61,7 +61,7 @@ internal sealed class MigrationCopier(CollectionInstance target, CollectionMigra
         {
             // Check whether a restored target is already a complete copy. A sealed source cannot have changed since it was copied. Each
             // copied item increments the target's revision, so a backup taken during the copy has a revision below the item count.
-            var isCopy = IsTargetRestored && record is null && isSealed && target.State.Revision >= (ulong)Convert(source).Count;
+            var isCopy = IsTargetRestored && record is null && isSealed && target.Includes((ulong)Convert(source).Count);
             if (state.Items.Count > 0 && !isCopy && !(IsTargetRestored && target.Options.IgnoreLateWrites))
             {
                 throw new MigrationFailure("both collections have items, and a migration needs an empty target; migrate to a new name, "

@@ -132,7 +132,7 @@ internal sealed class Migrator : IAsyncDisposable
     {
         var (wasSealed, isRecordCurrent) = (_source.IsSealed, handles.Record.Shared.Group.When.Status.Current.Core.IsSettled);
         var record = handles.ReadRecord();
-        Gate.IsCopied = record is { IsComplete: true } && _target.Published.Revision >= record.TargetRevision;
+        Gate.IsCopied = record is { IsComplete: true } && _target.Includes(record.TargetRevision);
         var hasLateWrites = record is { IsComplete: true } ? await HasLateWritesAsync(handles.Source, record).ConfigureAwait(false) : null;
 
         // Treat the source as sealed (read-only) only if it was sealed both before and after the check for late writes. That check catches
@@ -174,6 +174,7 @@ internal sealed class Migrator : IAsyncDisposable
             IsTargetOnline = _target.Group.IsOnline,
             LeadsTarget = _target.Group.IsLeader && handles.Record is Register<string>,
             TargetRevision = _target.State.Revision,
+            IsCopyDiscarded = record is { IsComplete: true } && !_target.Includes(record.TargetRevision),
             IsTargetEmpty = _copier.IsTargetEmpty,
             HasOldWriters = oldWriters.Count > 0,
             HasNewWriters = newWriters.Count > 0,

@@ -64,6 +64,9 @@ internal sealed record MigrationRule
 
     public ulong TargetRevision { get; init; }
 
+    /// <summary>Whether the target lacks the recorded copy whatever its revision is, as after a restore to a time before the copy.</summary>
+    public bool IsCopyDiscarded { get; init; }
+
     public bool IsTargetEmpty { get; init; }
 
     /// <summary>Whether a replica that is not configured with the migration can write to the source.</summary>
@@ -110,7 +113,7 @@ internal sealed record MigrationRule
 
         // The target lacks the copied items. If this node is nevertheless the leader, the target's data directories were deleted and its
         // group was recreated, so copy again.
-        if (TargetRevision < record.TargetRevision)
+        if (TargetRevision < record.TargetRevision || IsCopyDiscarded)
             return LeadsTarget && IsTargetOnline && IsSourceOnline && !HasOldWriters ? CopyStep : MigrationStep.AwaitTarget;
 
         // A rollback may have unsealed the source. Seal it again only when the target is online, so that the old release can write to the

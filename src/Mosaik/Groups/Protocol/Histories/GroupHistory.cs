@@ -21,6 +21,8 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
 {
     public const int MaxSuperseded = 64;
 
+    private const int MaxGaps = 16;
+
     // The end of the year 9999. Later timestamps are rejected, because .NET cannot represent them.
     private const long MaxTime = 253_402_300_799_999;
 
@@ -40,6 +42,9 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
 
     /// <summary>The histories that this history replaces: its predecessors, and conflicting histories that an operator has discarded.</summary>
     public ImmutableArray<UniqueId> Superseded { get; init; } = [];
+
+    /// <summary>The ranges of revisions that the latest restores and recoveries have skipped, oldest first. Both bounds are exclusive.</summary>
+    public ImmutableArray<(ulong After, ulong Before)> Gaps { get; init; } = [];
 
     /// <summary>
     /// The id of an older, conflicting history, or null. While it is set, this history is fenced: its members reject all calls.
@@ -77,6 +82,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         {
             WrittenAt = predecessor?.WrittenAt ?? MaxTime,
             RecoveryTerm = term,
+            Gaps = predecessor?.Gaps ?? [],
             Superseded = [.. (predecessor?.Superseded ?? []).TakeLast(MaxSuperseded / 2), predecessor?.Id ?? NoId],
         };
 
@@ -93,6 +99,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
             Superseded = [.. reader.ReadList(MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length)],
             FencedBy = reader.ReadBool() ? reader.ReadId() : default(UniqueId?),
             IsUnconfirmedRestore = reader.ReadBool(),
+            Gaps = reader.IsAtEnd ? [] : [.. reader.ReadList(MaxGaps, static (ref r) => (r.ReadUInt64(), r.ReadUInt64()))],
         };
         return reader.Require(history.Id != NoId) ? history : null;
     }
@@ -112,6 +119,14 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
         writer.WriteBool(FencedBy is not null);
         writer.WriteRaw(FencedBy?.ToByteArray());
         writer.WriteBool(IsUnconfirmedRestore);
+        if (!Gaps.IsEmpty)
+            writer.WriteCount(Gaps.Length);
+        foreach (var (after, before) in Gaps)
+        {
+            writer.WriteUInt64(after);
+            writer.WriteUInt64(before);
+        }
+
         return writer.Finish();
     }
 
@@ -126,6 +141,11 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     public bool IsOlderThan(GroupHistory other) => Origin != other.Origin && Math.Abs(CreatedAt - other.CreatedAt) <= SimultaneousWindowMs && WrittenAt != other.WrittenAt
         ? WrittenAt < other.WrittenAt
         : (CreatedAt, StartedAt, Id, WrittenAt).CompareTo((other.CreatedAt, other.StartedAt, other.Id, other.WrittenAt)) < 0;
+
+    public GroupHistory WithGap(ulong after, ulong before) =>
+        Gaps.Contains((after, before)) ? this : this with { Gaps = [.. Gaps.TakeLast(MaxGaps - 1), (after, before)] };
+
+    public bool HasSkipped(ulong revision) => Gaps.Any(gap => gap.After < revision && revision < gap.Before);
 
     public GroupHistory WithWrite(DateTimeOffset time) => AwaitsFirstWrite ? this with { WrittenAt = ToTimestamp(time) } : this;
 
@@ -152,6 +172,8 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     {
         var (older, younger) = other.IsOlderThan(this) ? (other, this) : (this, other);
         var merged = younger.IsUnconfirmedRestore ? older : older.Supersede(younger.Superseded);
+        if (younger.Gaps.Length > merged.Gaps.Length) // a release that does not know the gaps passes the history on without them
+            merged = merged with { Gaps = younger.Gaps };
         return younger.FencedBy is { } by ? merged.Fence(by) : merged;
     }
 

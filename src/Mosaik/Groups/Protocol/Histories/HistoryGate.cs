@@ -154,10 +154,30 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             return "this node is a learner or has no usable copy of the data";
         if (core.ReachesQuorum)
             return "a quorum of its voters is reachable";
+        if (core.Stored < log.Last.Index)
+            return "its disk has not stored the whole log yet, so try again";
         _history = GroupHistory.SuccessorOf(_history, UniqueId.Random(random), RaftCore.RecoveryTermAfter(core.Term), time);
         Reevaluate(now, effects);
-        core.Recover(now, effects);
+        core.Recover(now, effects, () => SkipDiscardedNumbers(now, effects));
+        Refresh(now, effects);
         return null;
+    }
+
+    /// <summary>
+    /// Skips the log indexes and revisions that discarded entries may have used, if this member has just been restored or recovered. The
+    /// driver calls this method before the member's first election.
+    /// </summary>
+    public void SkipDiscardedNumbers(TimeSpan now, RaftEffects effects)
+    {
+        if (_history is not { } history || !core.EndsWithRecovery(history.RecoveryTerm) || machine.Renumberable is not { } counters)
+            return;
+        var skip = new NumberSkip(log.Last, history.StartedAt);
+        _hasWrites = _hasWrites || _writes.FindsWrite(core.Committed.Index, leaderReportsWrites: false);
+        _writes.SkipTo(skip.Target);
+        core.SkipLogTo(skip.Target, now, effects);
+        var revision = counters.Revision ?? skip.Last.Index.Previous.Value;
+        counters.SkipNumbers(skip);
+        _history = history.WithGap(revision, counters.Revision ?? skip.Target.Index.Value);
     }
 
     /// <summary>

@@ -11,6 +11,9 @@ internal sealed class WriteDetector(ILogStore log, IRaftMachine machine)
     private LogCursor _last;
     private LogIndex _checked;
 
+    /// <summary>Records that the log continues at a later index, so that the gap is not mistaken for compacted writes.</summary>
+    public void SkipTo(LogCursor target) => (_last, _checked) = (target, target.Index);
+
     /// <summary>
     /// Whether the entries added since the last call contain a write. Also true if unchecked entries were compacted into a snapshot.
     /// </summary>

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Sync;
 
 namespace Mosaik.Groups.Protocol.Raft;
@@ -10,6 +11,9 @@ internal interface IRaftMachine
 {
     /// <summary>The state machine's optional interface for reducing memory use, or null if it is not implemented.</summary>
     ILargeState? LargeState => null;
+
+    /// <summary>The state machine's optional interface for skipping numbers after a restore, or null if it is not implemented.</summary>
+    IRenumberable? Renumberable => null;
 
     /// <summary>This node's leadership preference. The core reads it whenever it arms the election timer or answers a vote request.</summary>
     LeadershipPreference Preference { get; }

@@ -49,15 +49,29 @@ internal sealed partial class RaftCore
 
     /// <summary>
     /// In Majority mode, makes this node the only voter after a permanent loss of quorum. It commits its whole log, and adds voters as they
-    /// join.
+    /// join. <paramref name="beforeElection"/> is called while the recovery entry is the last entry of the log.
     /// </summary>
-    public void Recover(TimeSpan now, RaftEffects effects)
+    public void Recover(TimeSpan now, RaftEffects effects, Action? beforeElection = null)
     {
         Enter(now, effects);
         BecomeFollower(RecoveryTermAfter(_term));
         var entry = ConfigEntry.Recovery(_settings.Member, _log.Configs.Last);
         Invariant.Always(_log.TryAppend(new LogEntry(_term, entry.Encode())), "a recovery may follow any voter set");
+        beforeElection?.Invoke();
         BecomeCandidate();
+        Exit();
+    }
+
+    /// <summary>Whether the log ends with the entry that made this member the only voter in the given term.</summary>
+    public bool EndsWithRecovery(Term term) =>
+        _log.Last.Term == term && _log.Configs.At(_log.Last.Index.Value) is { Change: ConfigChangeKind.Rebuild, VoterSet.Count: 1 } entry && entry.Subject == _settings.Member;
+
+    /// <summary>Applies a log that ends with a recovery entry, and continues the log at <paramref name="target"/>.</summary>
+    public void SkipLogTo(LogCursor target, TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+        _log.CommitUpTo(_log.Last.Index.Value);
+        _log.SkipTo(target);
         Exit();
     }
 

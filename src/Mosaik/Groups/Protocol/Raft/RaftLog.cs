@@ -190,6 +190,16 @@ internal sealed partial class RaftLog
         Configs.Commit(snapshotCursor.Index.Value);
     }
 
+    /// <summary>Continues a fully applied log at a later index, as if a snapshot of the current state had been installed at that index.</summary>
+    public void SkipTo(LogCursor target)
+    {
+        Invariant.Always(Committed == Last && target > Last, "only a fully applied log skips indexes");
+        Committed = target;
+        _store.ResetTo(target);
+        Writes?.Replace();
+        _onCommitted();
+    }
+
     private bool TryTrackConfig(ulong index, ReadOnlySpan<byte> entry) => !ConfigEntry.IsConfigEntry(entry)
         || (ConfigEntry.TryRead(entry, _settings.Voters, out var voterSet) && voterSet?.Level <= _settings.MaxLevel && Configs.TryAppend(index, voterSet));
 

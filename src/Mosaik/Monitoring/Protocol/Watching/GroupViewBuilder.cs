@@ -12,6 +12,9 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// </summary>
 internal sealed class GroupViewBuilder
 {
+    // A commit index that grows faster than this per second was raised by a restore or recovery, which skips indexes.
+    private const double MaxCommitRate = 1e8;
+
     private Dictionary<(GroupId, PeerId), (LogIndex Committed, DateTimeOffset Since)> _behind = [];
 
     /// <summary>
@@ -122,7 +125,7 @@ internal sealed class GroupViewBuilder
             AbsentVoters = AbsentVotersOf(id, voters, reporting, nodes),
             IsStored = known.Exists(static g => g.Role == GroupRole.Voter) && known.TrueForAll(static g => g.Role != GroupRole.Voter || g.Persistence?.Disk is not null),
             Committed = mostCommitted?.Status.Committed.Value,
-            Rate = best?.Node.Samples.RateOf(s => s.Group(id)?.Committed.Value),
+            Rate = best?.Node.Samples.RateOf(s => s.Group(id)?.Committed.Value) is < MaxCommitRate and var rate ? rate : null,
             WriteTime = WriteTimeOf(id, reporting),
             Items = (best?.Status ?? known.FirstOrDefault())?.Items,
             StateBytes = best?.Node.Current?.Status.Details?.Quotas?.Find(GroupSize.KeyOf(id))?.Memory,

@@ -1,0 +1,17 @@
+namespace Mosaik.Groups.Protocol.Histories;
+
+/// <summary>
+/// A state machine that gives callers increasing numbers, such as revisions. A restore or recovery discards entries, so the state machine
+/// skips the numbers that those entries may have used (docs/protocol/histories.md#skipped-numbers). The state machine must support snapshots.
+/// </summary>
+internal interface IRenumberable
+{
+    /// <summary>The current revision, or null if the state machine uses the log index as its revision.</summary>
+    ulong? Revision => null;
+
+    /// <summary>
+    /// Raises the counters. Only the first voter of a new history calls this method, and the other members receive the result in a snapshot.
+    /// The result must be deterministic, because a voter that crashes before it has saved the snapshot repeats the call.
+    /// </summary>
+    void SkipNumbers(NumberSkip skip);
+}
