@@ -35,4 +35,27 @@ public sealed record ConsumerGroupStatistics
 
     /// <summary>Gets the rate of attempts that failed, could not be deserialized or were interrupted by a crash.</summary>
     public double FailedPerSecond { get; init; }
+
+    /// <summary>Gets the number of attempts that have failed since the group was created.</summary>
+    public long Failed { get; init; }
+
+    /// <summary>Gets how long the oldest running attempt has run, or zero if no job runs.</summary>
+    public TimeSpan OldestRunningAge { get; init; }
+
+    /// <summary>Gets the size of the group's jobs and dead letters.</summary>
+    public long Bytes { get; init; }
+
+    /// <summary>Gets the group's current quota (see <see cref="WorkerOptions.MaxBytes"/>), or 0 if only the limit of the queue applies.</summary>
+    public long MaxBytes { get; init; }
+
+    /// <summary>Gets whether the assignment of jobs is paused.</summary>
+    public bool IsPaused { get; init; }
+
+    internal long Enqueued { get; init; }
+
+    /// <summary>The failed attempts that this replica has applied since the last completed job.</summary>
+    internal long FailuresSinceCompletion { get; init; }
+
+    /// <summary>The error of the last of those attempts, or an empty string.</summary>
+    internal string LastError { get; init; } = "";
 }

@@ -57,7 +57,7 @@ public sealed class Job<T>
     /// <inheritdoc cref="CompleteAsync" path="/returns|/exception"/>
     public ValueTask<bool> PostponeAsync(TimeSpan delay)
     {
-        JobOptions.CheckDelay(delay, nameof(delay));
+        delay = JobOptions.CheckDelay(delay, nameof(delay));
         return _execution?.SettleAsync(Outcome.Returned, delay) ?? new(true);
     }
 

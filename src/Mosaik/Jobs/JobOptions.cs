@@ -1,10 +1,13 @@
 using Mosaik.Jobs.Protocol;
+using Mosaik.Primitives;
 
 namespace Mosaik.Jobs;
 
 /// <summary>The options of one job.</summary>
 public sealed record JobOptions
 {
+    private const int MaxHeaders = 64, MaxHeaderCharacters = 4096;
+
     /// <summary>
     /// The deduplication id, with up to 512 characters. A second job with this id is ignored while the first is in the queue, and for
     /// <see cref="WorkQueueOptions.DeduplicationWindow"/> afterwards. Null (the default) disables deduplication.
@@ -17,14 +20,39 @@ public sealed record JobOptions
     /// </summary>
     public string? Key { get; init => field = CheckText(value, nameof(Key)); }
 
-    /// <summary>The time from enqueuing until the job is due, up to ten years. The default is zero.</summary>
+    /// <summary>The time from enqueuing until the job is due, up to ten years. A negative delay means zero. The default is zero.</summary>
     public TimeSpan Delay { get; init => field = CheckDelay(value, nameof(Delay)); }
 
-    internal static TimeSpan CheckDelay(TimeSpan delay, string name) => delay.TotalMilliseconds is >= 0 and <= JobLimits.DelayMs
-        ? delay
-        : throw new ArgumentOutOfRangeException(name, delay, "The delay must be between zero and 3,650 days. Use zero for a time that has passed.");
+    /// <summary>What happens if the queue already knows the <see cref="Id"/>. The default is <see cref="JobConflict.Ignore"/>.</summary>
+    public JobConflict IfExists
+    {
+        get;
+        init => field = Enum.IsDefined(value) ? value : throw new ArgumentOutOfRangeException(nameof(value), value, "IfExists must be a member of JobConflict.");
+    }
 
-    private static string? CheckText(string? text, string name) => text is null || JobText.Fits(text, JobLimits.TextLength)
+    /// <summary>
+    /// The type name to which consumer groups subscribe, with up to 512 characters. If null (the default), the name is the payload's
+    /// discriminator in a <c>JsonDerivedType</c> attribute of the queue's type, or else the payload's class name without its namespace.
+    /// </summary>
+    public string? Type { get; init => field = CheckText(value, nameof(Type)); }
+
+    /// <summary>Values that accompany the payload, such as a tenant: up to 64 headers with 4,096 characters in total. The default is null.</summary>
+    public IReadOnlyDictionary<string, string>? Headers { get; init => field = value is null ? null : CopyHeaders(value); }
+
+    /// <summary>Validates a delay, and returns zero for a negative delay.</summary>
+    internal static TimeSpan CheckDelay(TimeSpan delay, string name) => delay.TotalMilliseconds <= JobLimits.DelayMs
+        ? TimeMath.Max(delay, TimeSpan.Zero)
+        : throw new ArgumentOutOfRangeException(name, delay, "The delay must be at most 3,650 days.");
+
+    internal static string? CheckText(string? text, string name) => text is null || JobText.Fits(text, JobLimits.TextLength)
         ? text
         : throw new ArgumentException($"{name} must be null, or valid Unicode text with 1 to {JobLimits.TextLength} characters.", name);
+
+    private static Dictionary<string, string> CopyHeaders(IReadOnlyDictionary<string, string> headers) => headers.Count <= MaxHeaders
+        && headers.All(static header => header is { Key.Length: > 0, Value: not null } && JobText.Fits($"{header.Key}={header.Value}", MaxHeaderCharacters + 1))
+        && headers.Sum(static header => header.Key.Length + header.Value.Length) <= MaxHeaderCharacters
+            ? new(headers, StringComparer.Ordinal)
+            : throw new ArgumentException(
+                $"A job can have {MaxHeaders} headers with {MaxHeaderCharacters} characters of valid Unicode in total. Names must not be empty, and values must not be null.",
+                nameof(headers));
 }

@@ -18,7 +18,7 @@ namespace Mosaik.Jobs;
 /// <remarks>The queue is a Raft group, and every node that opens it keeps the whole backlog in memory. The handle is thread-safe.</remarks>
 /// <typeparam name="T">The type of the jobs' payload.</typeparam>
 [SuppressMessage("Naming", "CA1711", Justification = "work queue is the field's term")]
-public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
+public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
 {
     private readonly ValueCodec<T> _values;
     private readonly ServiceRegistry _services;
@@ -44,7 +44,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <summary>Enqueues a job. The task completes when a quorum has stored it. A failover never duplicates the job.</summary>
     /// <remarks>Jobs from one node are enqueued in call order, and concurrent calls are batched into one consensus round trip.</remarks>
     /// <param name="value">The payload, which is limited to 1 MiB when serialized.</param>
-    /// <param name="options">The id, ordering key and delay of the job, or null for none.</param>
+    /// <param name="options">The id, ordering key, delay and headers of the job, or null for none.</param>
     /// <param name="cancellationToken">Cancels the wait. The job may still be enqueued.</param>
     /// <returns>False if the job was not enqueued because its <see cref="JobOptions.Id"/> is a duplicate.</returns>
     /// <exception cref="WorkQueueFullException">The queue remained full for the whole <see cref="WorkQueueOptions.WriteTimeout"/>.</exception>
@@ -57,11 +57,11 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
         Exception? failure = null;
         try
         {
-            var trace = (span ?? Activity.Current) is { IdFormat: ActivityIdFormat.W3C } current ? current : null;
-            var state = trace is null ? null : JobBaggage.HeaderOf(trace);
-            var job = new NewJob(JobBody.Encode(Encode(value), options?.Id, options?.Key, trace?.Id, state), (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0), null);
+            var (body, delayMs, details) = PrepareJob(value, options, span ?? Activity.Current);
+            var job = new NewJob(body, delayMs, null);
             var reply = OpenDriver.Group.Quota.AdmitAsync(
-                Driver.Read(table => table.BytesOf(job)), (Driver, job, cancellationToken), static call => call.Driver.EnqueueAsync(call.job, call.cancellationToken));
+                Driver.Read(table => table.BytesOf(job, details.Type)), (Driver, job, details, cancellationToken),
+                static call => call.Driver.EnqueueAsync(call.job, call.details, call.cancellationToken));
             return await reply.ConfigureAwait(false) == JobReply.Accepted;
         }
         catch (Exception error)
@@ -124,7 +124,7 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
         OperateAsync(Verb.Requeue, deadLetter, cancellationToken);
 
     /// <summary>Deletes a dead letter.</summary>
-    /// <inheritdoc cref="RequeueAsync" path="/param|/returns|/exception"/>
+    /// <inheritdoc cref="RequeueAsync(DeadLetter{T}, CancellationToken)" path="/param|/returns|/exception"/>
     public ValueTask<bool> RemoveAsync(DeadLetter<T> deadLetter, CancellationToken cancellationToken = default) =>
         OperateAsync(Verb.Remove, deadLetter, cancellationToken);
 
@@ -166,6 +166,26 @@ public sealed class WorkQueue<T> : IAsyncDisposable, IDisposable
         string name, string definition, Func<DateTimeOffset, DateTimeOffset?> nextAfter, Func<DateTimeOffset, T> valueOf, CancellationToken cancellationToken) =>
         new RecurringJob(Driver, name, JobText.Shorten(definition, JobLimits.TextLength), nextAfter, at => JobBody.Encode(Encode(valueOf(at)), key: name))
             .RunAsync(cancellationToken);
+
+    /// <summary>Serializes a job for an outbox. Throws if the job could never fit into the queue, because such a job would block the outbox.</summary>
+    internal byte[] EncodeJob(T value, JobOptions? options)
+    {
+        var job = PrepareJob(value, options, Activity.Current);
+        var limit = Driver.Read(table => table.GetMaxJobBytes(job.Details.Type, Driver.Options.MaxBytes - JobIds.BytesOf(options?.Id) - table.Receipts.Bytes));
+        return job.Body.Length <= limit ? job.Encode() : throw new DatumTooLargeException(job.Body.Length, (int)Math.Max(0, limit), nameof(WorkQueueOptions.MaxBytes));
+    }
+
+    private PreparedJob PrepareJob(T value, JobOptions? options, Activity? span)
+    {
+        if (options is { Id: null, IfExists: not JobConflict.Ignore })
+            throw new ArgumentException("IfExists has no effect without an Id. Set the Id of the job that should be replaced.", nameof(options));
+        var trace = span is { IdFormat: ActivityIdFormat.W3C } ? span : null;
+        var type = options?.Type ?? JobOptions.CheckText(JobTypeNames<T>.Get(value?.GetType() ?? typeof(T)), nameof(JobOptions.Type));
+        return new(
+            JobBody.Encode(Encode(value), options?.Id, options?.Key, trace?.Id, trace is null ? null : JobBaggage.HeaderOf(trace), options?.Headers),
+            (long)Math.Ceiling(options?.Delay.TotalMilliseconds ?? 0),
+            new JobDetails(options?.IfExists ?? JobConflict.Ignore, type));
+    }
 
     private async ValueTask<bool> OperateAsync(Verb verb, DeadLetter<T> deadLetter, CancellationToken cancellationToken)
     {

@@ -1,10 +1,12 @@
 using System.Globalization;
+using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
 
 namespace Mosaik.Jobs;
 
 /// <summary>
-/// Thrown when a job was not enqueued because the queue remained full for the whole <see cref="WorkQueueOptions.WriteTimeout"/>.
+/// Thrown when a job was not enqueued because the queue remained full for the whole <see cref="WorkQueueOptions.WriteTimeout"/>,
+/// or immediately when the job would exceed the quota of a consumer group.
 /// </summary>
 public sealed class WorkQueueFullException : MosaikException
 {
@@ -13,6 +15,14 @@ public sealed class WorkQueueFullException : MosaikException
             CultureInfo.InvariantCulture,
             $"The job was not enqueued, because it would exceed the MaxBytes of the work queue \"{queue}\" ({statistics.Bytes:N0} of {statistics.MaxBytes:N0} bytes are used). "
             + $"{Largest(statistics)}Add workers, remove dead letters and unused consumer groups, or raise MaxBytes, which is capped at three quarters of the memory quota."))
+    {
+    }
+
+    internal WorkQueueFullException(string queue, Backlog? group)
+        : base(string.Create(
+            CultureInfo.InvariantCulture,
+            $"The job was not enqueued, because it would exceed the quota of the consumer group \"{group?.Name}\" in the work queue \"{queue}\" ({group?.Bytes:N0} bytes are used). "
+            + $"Start the group's workers, purge its jobs or dead letters, or raise WorkerOptions.MaxBytes."))
     {
     }
 

@@ -11,4 +11,10 @@ public sealed record WorkQueueStatistics
 
     /// <summary>Gets the consumer groups, in the order of their creation.</summary>
     public IReadOnlyList<ConsumerGroupStatistics> ConsumerGroups { get; init; } = [];
+
+    /// <summary>Gets whether the whole queue is paused.</summary>
+    public bool IsPaused { get; init; }
+
+    /// <summary>Gets the maximum number of jobs that each consumer group runs at a time across all nodes, or null if there is no limit.</summary>
+    public int? ConcurrencyLimit { get; init; }
 }

@@ -12,6 +12,21 @@ public sealed record WorkerOptions
     /// </summary>
     public string ConsumerGroup { get; init; } = "default";
 
+    /// <summary>
+    /// The job types (see <see cref="JobOptions.Type"/>) to which the consumer group subscribes, up to 256. The group receives the types of
+    /// all its workers, and keeps the subscription while its workers are down. The default, an empty list, subscribes to all types.
+    /// </summary>
+    public IReadOnlyList<string> Types { get; init; } = [];
+
+    /// <summary>
+    /// The quota of the consumer group. A job that would exceed the quota fails immediately with <see cref="WorkQueueFullException"/>. If
+    /// null (the default), a group that has <see cref="Types"/> and shares the queue may hold as many bytes as the queue has free.
+    /// </summary>
+    public long? MaxBytes { get; init; }
+
+    /// <summary>How long the consumer group keeps a dead letter. If null (the default), dead letters are kept until they are removed.</summary>
+    public TimeSpan? DeadLetterRetention { get; init; }
+
     /// <summary>The maximum number of jobs that the worker runs concurrently on this node, up to 1,024. The default is 1.</summary>
     public int Concurrency { get; init; } = 1;
 
@@ -41,6 +56,13 @@ public sealed record WorkerOptions
     {
         OptionCheck.NotNull(ConsumerGroup);
         OptionCheck.Name(ConsumerGroup, nameof(ConsumerGroup));
+        OptionCheck.NoNulls(Types);
+        OptionCheck.Require(
+            Types.Count <= JobLimits.Types && Types.All(static type => JobText.Fits(type, JobLimits.TextLength)),
+            nameof(Types), $"must have at most {JobLimits.Types} names of 1 to {JobLimits.TextLength} characters");
+        OptionCheck.Require(MaxBytes is null or >= 1024, nameof(MaxBytes), "must be null or at least 1024");
+        OptionCheck.Require(
+            DeadLetterRetention?.TotalMilliseconds is null or (>= 1 and <= JobLimits.DelayMs), nameof(DeadLetterRetention), "must be null, or between 1 ms and 3,650 days");
         OptionCheck.Within(Concurrency, 1, JobLimits.Concurrency);
         OptionCheck.AtLeast(MaxAttempts, 1);
         OptionCheck.AtLeast(MaxCrashes, JobTableCore.SuspectCrashes + 1);
@@ -48,4 +70,9 @@ public sealed record WorkerOptions
         OptionCheck.PositiveUpTo(365, MaxRetryDelay);
         OptionCheck.Require(RetryDelay <= MaxRetryDelay, nameof(RetryDelay), $"must be at most {nameof(MaxRetryDelay)}");
     }
+
+    /// <summary>Returns null if the worker uses no setting that requires feature level 2.</summary>
+    internal Subscription? CreateSubscription() => this is { Types.Count: 0, MaxBytes: null, DeadLetterRetention: null }
+        ? null
+        : new(ConsumerGroup, [.. Types], MaxBytes ?? 0, (long)(DeadLetterRetention?.TotalMilliseconds ?? 0));
 }

@@ -1,4 +1,6 @@
+using System.Buffers;
 using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Jobs;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Postcard;
 
@@ -18,6 +20,20 @@ public sealed class JobTableTests
 
     private static readonly JobCommand Second = First with { Number = new(7, 2, 1), Jobs = [], Settlements = [new((Time * 1000) + 1, Outcome.Dead, 0, "error")] };
 
+    private static readonly JobCommand Extended = First with
+    {
+        Number = new(7, 3, 2),
+        Jobs = [new(JobBody.Encode([5], "id", headers: new Dictionary<string, string> { ["tenant"] = "7" }), 0, null)],
+        Extension = new(
+            JobOrigin.OwnHandler, [new(JobConflict.Replace, "order")],
+            [
+                new(ControlVerb.Pause) { Group = "b" }, new(ControlVerb.LimitConcurrency) { Number = 1 }, new(ControlVerb.Remove) { State = JobState.Delayed, Number = 4 },
+                new(ControlVerb.Forward) { Batch = new(1, 0, 2, [new(3, new PreparedJob(JobBody.Encode([6], "row"), 9, new(JobConflict.Ignore, "other")).Encode(), 4)]) },
+                new(ControlVerb.Cancel) { Id = "row" },
+            ],
+            [new("a", ["order"], 4096, 60_000)]),
+    };
+
     /// <summary>The file holds a group id, two commands and the snapshot after them, as data directories store them. It must never change.</summary>
     [Fact]
     public void The_stored_format_is_unchanged()
@@ -32,10 +48,50 @@ public sealed class JobTableTests
     }
 
     [Fact]
-    public void A_damaged_command_is_rejected_or_applied_without_an_exception()
+    public void Each_level_is_recognized_and_level_1_cannot_carry_headers()
+    {
+        Assert.Equal((1, 2), (JobCommandCodec.GetLevel(Encode(First)), JobCommandCodec.GetLevel(Encode(Extended))));
+        Assert.False(JobCommandCodec.Instance.TryDecode(Encode(Extended with { Extension = null }), out _));
+        Assert.False(PostcardSerializer.Default.TryDecode<JobCommand>(Encode(Extended), out _, PostcardForm.Canonical).IsSuccess);
+    }
+
+    [Fact]
+    public void A_snapshot_of_level_2_stores_a_payload_once()
+    {
+        var table = new JobTableCore();
+        table.Apply(Extended with { Admission = new(1 << 20, 0, ["b", "c", "d"]), Jobs = [new(JobBody.Encode(new byte[3000]), 0, null)] }, Time);
+
+        Assert.InRange(table.Save().Sum(static piece => piece.Length), 3000, 4000);
+        Assert.Equal([3000, 3000, 3000, 3000], JobQueries.FindCopies(new JobTableCore().Load(new(table.Save())), 1).Select(static job => job.Payload.Length));
+    }
+
+    [Fact]
+    public void The_types_of_a_departed_worker_stay_subscribed_for_ten_minutes()
+    {
+        var (table, number) = (new JobTableCore(), 0UL);
+
+        Assert.Equal(["old"], Subscribe(1, 0, "old"));
+        Assert.Equal(["old", "new"], Subscribe(2, 0, "new"));
+        Assert.Equal(["old", "new"], Subscribe(2, 0));
+        Assert.Equal(["old", "new"], Subscribe(3, JobTableCore.KeepTypesMs - 1, "old"));
+        Assert.Equal(["old"], Subscribe(4, JobTableCore.KeepTypesMs));
+
+        string[] Subscribe(ulong session, long elapsed, params string[] types)
+        {
+            var command = new JobCommand(new(session, ++number, 0), new("", 0, 1, types is [] ? [] : First.Presence.Offers), new(1, 0, []), [], [], [], []);
+            table.Apply(command with { Extension = new(default, [], [], [new("a", types, 0, 0)]) }, Time + elapsed);
+            table = new JobTableCore().Load(new(table.Save()));
+            return table.Groups[0].Policy.Subscription.Types;
+        }
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void A_damaged_command_is_rejected_or_applied_without_an_exception(int level)
     {
         var (random, applied) = (new Random(52), 0);
-        var original = PostcardSerializer.Default.Encode(Second with { Number = new(7, 3, 2), Jobs = First.Jobs, Settlements = [new(Time * 1000, Outcome.Retry, 9, "")] });
+        var original = Encode(level == 2 ? Extended : Second with { Number = new(7, 3, 2), Jobs = First.Jobs, Settlements = [new(Time * 1000, Outcome.Retry, 9, "")] });
         for (var i = 0; i < 10_000; i++)
         {
             var bytes = original.ToArray();
@@ -68,7 +124,14 @@ public sealed class JobTableTests
         Assert.Equal([2], loaded.ReplyTo(new(39, 1, 0)));
     }
 
-    private static string Hex(JobCommand command) => Convert.ToHexStringLower(PostcardSerializer.Default.Encode(command));
+    private static byte[] Encode(JobCommand command)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        JobCommandCodec.Instance.Encode(command, bytes);
+        return bytes.WrittenSpan.ToArray();
+    }
+
+    private static string Hex(JobCommand command) => Convert.ToHexStringLower(Encode(command));
 
     private static IEnumerable<string> Hex(JobTableCore table) => table.Save().Select(static piece => Convert.ToHexStringLower(piece.Span));
 

@@ -8,7 +8,7 @@ using Mosaik.Testing;
 namespace Mosaik.Tests.Jobs;
 
 /// <summary>The public API on complete nodes in virtual time. The worlds <c>jobs</c> and <c>jobs/nodes</c> add random faults.</summary>
-public sealed class WorkQueueTests : IDisposable
+public sealed partial class WorkQueueTests : IDisposable
 {
     private readonly SimulatedWorld _world = new(seed: 52);
     private readonly List<Network> _nodes = [];

@@ -76,4 +76,7 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
     /// <returns>For each expired lease, the holder and the renewal timestamp to include in the expiration command.</returns>
     public IEnumerable<(ulong Holder, TimeSpan Renewal)> GetExpired(TimeSpan now) =>
         _leases.Where(lease => lease.Value.ExpiresAt <= now).Select(static lease => (lease.Key, lease.Value.Renewal));
+
+    /// <summary>Returns the time at which a tracked lease expires.</summary>
+    internal TimeSpan GetExpiration(ulong holder) => _leases[holder].ExpiresAt;
 }

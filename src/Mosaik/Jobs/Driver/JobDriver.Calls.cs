@@ -10,6 +10,15 @@ internal sealed partial class JobDriver
 {
     private Completion? _lastCall;
 
+    /// <summary>The queue whose handler runs in the current asynchronous flow. The jobs that a handler enqueues may use a reserve.</summary>
+    public static AsyncLocal<JobDriver?> HandlerQueue { get; } = new();
+
+    public ValueTask<int> EnqueueAsync(NewJob job, JobDetails details, CancellationToken cancellationToken)
+    {
+        var origin = HandlerQueue.Value is not { } queue ? JobOrigin.Publisher : queue == this ? JobOrigin.OwnHandler : JobOrigin.HandlerOfOtherQueue;
+        return CallAsync(new Call(Context.Scheduler, cancellationToken) { Job = job, Details = details, Origin = origin }, cancellationToken);
+    }
+
     public ValueTask<int> EnqueueAsync(NewJob job, CancellationToken cancellationToken) =>
         CallAsync(new Call(Context.Scheduler, cancellationToken) { Job = job }, cancellationToken);
 
@@ -95,7 +104,8 @@ internal sealed partial class JobDriver
             ThrowIfClosed();
             if (failsFast)
                 throw Offline(OfflineOutcome.NotSubmitted);
-            _session.Submit(call, Context.Now);
+            if (!TryDefer(call))
+                _session.Submit(call, Context.Now);
             _lastCall = call.Done;
 
             // While a command is in flight, the driver's loop cannot send a new call. Wake the loop only if the call has already failed or
@@ -113,6 +123,7 @@ internal sealed partial class JobDriver
         {
             JobReply.Unknown => Offline(OfflineOutcome.Unknown),
             JobReply.Full => new WorkQueueFullException(Name, GetStatistics()),
+            JobReply.GroupFull => Read(table => new WorkQueueFullException(Name, table.FindFullestGroup(call.Details.Type, Options.MaxBytes))),
             JobReply.TooManyGroups => TooManyGroups(),
             JobReply.GroupInUse => new InvalidOperationException(
                 $"The consumer group \"{call.Operation?.Name}\" of the work queue \"{Name}\" still has workers. Stop them before you remove it."),

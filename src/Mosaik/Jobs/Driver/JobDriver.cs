@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Codecs.Json;
 using Mosaik.Groups;
 using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Sync;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
@@ -57,8 +58,14 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             return read(_session.Table);
     }
 
-    public WorkQueueStatistics GetStatistics() =>
-        Read(table => new WorkQueueStatistics { Bytes = table.Bytes, MaxBytes = Options.MaxBytes, ConsumerGroups = JobReports.Statistics(table, WallTime) });
+    public WorkQueueStatistics GetStatistics() => Read(table => new WorkQueueStatistics
+    {
+        Bytes = table.Bytes,
+        MaxBytes = Options.MaxBytes,
+        IsPaused = table.IsPaused && table.Groups.All(static group => group.Policy.IsPaused),
+        ConcurrencyLimit = table.ConcurrencyLimit > 0 ? table.ConcurrencyLimit : null,
+        ConsumerGroups = JobReports.Statistics(table, WallTime, Options.MaxBytes),
+    });
 
     /// <summary>Stops the workers, which return their unfinished jobs to the queue, and leaves the Raft group.</summary>
     public async ValueTask DisposeAsync()
@@ -97,6 +104,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             var next = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
             RunEffects();
+            RequestLevelForWorkers();
             return TimeMath.Min(next, _checkAt);
         }
     }
@@ -119,6 +127,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     {
         _session.Close();
         RunEffects();
+        foreach (var ended in _waiters.Values)
+            ended.TrySetException(ClosedError());
         Telemetry.Record(new WorkQueueStatistics());
     }
 
@@ -152,18 +162,25 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     private void Install(JobTableCore table)
     {
         lock (Gate)
+        {
             _session.Install(table, Context.Now);
+
+            // A replica that was reset is empty, but its jobs have not ended.
+            if (table.Level > 1)
+                NotifyWaiters([.. _waiters.Keys]);
+        }
+
         Wake();
     }
 
     /// <summary>The queue's state machine. Its class name appears in status reports.</summary>
     [WireName(QueueType.MachineName)]
     private sealed class WorkQueue(JobDriver driver)
-        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, ILargeState, IFeatureLevels<JobCommand>
+        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<JobCommand>
     {
         public UniqueId Signature => driver.Identity.Signature;
 
-        public int MaxFeatureLevel => 1;
+        public int MaxFeatureLevel => JobLimits.MaxLevel;
 
         public long StateBytes => driver.Read(static table => table.Bytes);
 
@@ -173,6 +190,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
 
+        public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<JobCommand> codec) => JobCommandCodec.GetLevel(command);
+
         public bool TryUnload() => driver.Read(static table => table.TryUnload());
 
         public void Apply(JobCommand command, in ApplyContext context)
@@ -180,12 +199,19 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             foreach (var job in command.Jobs)
                 CopiedValues.Add(job.Body);
             lock (driver.Gate)
+            {
                 driver._session.Apply(command, context.Time.ToUnixTimeMilliseconds(), driver.Context.Now);
+                driver.NotifyWaiters(driver._session.Table.EndedIds);
+            }
+
             driver.Wake();
         }
 
-        // A command without new jobs is housekeeping: workers renew their leases and register their schedules even if the queue is unused.
-        public bool IsHousekeeping(ReadOnlySpan<byte> command) => CommandCodec.TryDecode(command, out var decoded) && decoded.Jobs is [];
+        // A command without jobs and controls is housekeeping: workers renew their leases and register their schedules even if the queue is unused.
+        public bool IsHousekeeping(ReadOnlySpan<byte> command) => CommandCodec.TryDecode(command, out var decoded) && decoded.Jobs is []
+            && Array.TrueForAll(decoded.Extension?.Controls ?? [], static control => control is { Verb: ControlVerb.Barrier } or { Batch.Jobs: [] });
+
+        public void SkipNumbers(NumberSkip skip) => driver._session.Table.SkipNumbers(skip);
 
         public Unit Query(Unit query) => query;
 

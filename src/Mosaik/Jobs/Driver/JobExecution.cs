@@ -72,6 +72,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     private async Task RunAsync()
     {
         var (result, startedAt) = ((Outcome: Outcome.Returned, Delay: TimeSpan.Zero, Error: ""), driver.Context.Now);
+        JobDriver.HandlerQueue.Value = driver;
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         Func<CancellationToken, Task>? handler = null;
         try
@@ -106,7 +107,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             return DeadLetter(error);
         var delay = Backoff(options.RetryDelay, options.MaxRetryDelay, number - 1);
         JobsLog.Retrying(driver.Logger, error, driver.Name, number, Job.Number, Group, delay);
-        return (Outcome.Retry, delay, "");
+        return (Outcome.Retry, delay, JobText.Shorten(error.ToString(), JobLimits.ErrorLength));
     }
 
     private (Outcome, TimeSpan, string) Decline(Exception error)

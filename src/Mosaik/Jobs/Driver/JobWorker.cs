@@ -17,5 +17,7 @@ internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, Func<C
 
     public Func<JobExecution, Func<CancellationToken, Task>> Prepare => prepare;
 
+    public override Subscription? Subscription { get; } = options.CreateSubscription();
+
     public Completion Stopped { get; } = new(scheduler);
 }

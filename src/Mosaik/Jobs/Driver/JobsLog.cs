@@ -5,6 +5,11 @@ namespace Mosaik.Jobs.Driver;
 /// <summary>Log messages for work queues (event ids 55xx).</summary>
 internal static partial class JobsLog
 {
+    [LoggerMessage(9100, LogLevel.Warning,
+        "Work queue {Queue}: the types, quota and dead letter settings of this node's workers are not in effect yet. "
+        + "The workers receive all jobs until every member is upgraded and every voter is connected. {Reason}")]
+    public static partial void SubscriptionPending(ILogger logger, string queue, string reason);
+
     [LoggerMessage(5500, LogLevel.Warning, "Work queue {Queue}: attempt {Attempt} of job {Job} failed in consumer group {ConsumerGroup}. The job is retried in {Delay}.")]
     public static partial void Retrying(ILogger logger, Exception error, string queue, int attempt, long job, string consumerGroup, TimeSpan delay);
 

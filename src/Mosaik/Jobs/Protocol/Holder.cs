@@ -13,7 +13,22 @@ internal sealed class Holder(ulong session, Presence presence)
     /// <summary>The jobs assigned to the process, keyed by fencing token.</summary>
     public SortedList<long, Assignment> Running { get; } = [];
 
+    /// <summary>The running jobs that must not be retried, keyed by fencing token.</summary>
+    public SortedList<long, Withdrawal> Withdrawn { get; } = [];
+
+    public Subscription[] Subscriptions { get; set; } = [];
+
+    public bool HasNoSlotsOrJobs => Running.Count == 0 && Array.TrueForAll(Presence.Offers, static offer => offer.Slots == 0);
+
     public Offer? OfferFor(string group) => Array.FindIndex(Presence.Offers, offer => offer.Group == group) is >= 0 and var i ? Presence.Offers[i] : null;
 
     public int CountRunning(string group) => Running.Values.Count(attempt => attempt.Group == group);
+}
+
+/// <summary>Why a running job must not be retried. Only a cancellation also interrupts the handler.</summary>
+internal enum Withdrawal : byte
+{
+    None,
+    Replaced,
+    Canceled,
 }

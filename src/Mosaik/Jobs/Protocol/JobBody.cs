@@ -1,3 +1,4 @@
+using System.Collections.ObjectModel;
 using System.Text;
 using Mosaik.Postcard;
 
@@ -13,12 +14,14 @@ internal readonly ref struct JobBody
 
     public readonly ReadOnlySpan<byte> Id, Key, TraceParent, TraceState, Payload;
 
+    private readonly ReadOnlySpan<byte> _customHeaders;
     private readonly bool _isValid;
 
     public JobBody(byte[] bytes)
     {
         var reader = new PostcardReader(bytes);
-        _isValid = reader.TryReadBytes(MaxHeaderBytes, out Id) && reader.TryReadBytes(MaxHeaderBytes, out Key)
+        _isValid = (!HasCustomHeaders(bytes) || (reader.TryReadRaw(Marker.Length, out _) && reader.TryReadBytes(JobLimits.HeadersBytes, out _customHeaders)))
+            && reader.TryReadBytes(MaxHeaderBytes, out Id) && reader.TryReadBytes(MaxHeaderBytes, out Key)
             && reader.TryReadBytes(MaxHeaderBytes, out TraceParent) && reader.TryReadBytes(MaxHeaderBytes, out TraceState);
         Payload = reader.Unread;
     }
@@ -33,15 +36,36 @@ internal readonly ref struct JobBody
             return hash.ToHashCode();
         });
 
+    // The prefix of a body that starts with the application's headers. Feature level 1 rejects the prefix as an id that is too long.
+    private static ReadOnlySpan<byte> Marker => [0xff, 0x7f];
+
+    public static bool HasCustomHeaders(byte[] bytes) => bytes.AsSpan().StartsWith(Marker);
+
     public static bool IsValid(byte[] bytes) => new JobBody(bytes) is { _isValid: true, Payload.Length: <= JobLimits.PayloadBytes };
 
     public static string? TextOf(ReadOnlySpan<byte> header) => header.IsEmpty ? null : Encoding.UTF8.GetString(header);
 
-    public static byte[] Encode(ReadOnlySpan<byte> payload, string? id = null, string? key = null, string? traceParent = null, string? traceState = null)
+    public static byte[] Encode(
+        ReadOnlySpan<byte> payload, string? id = null, string? key = null, string? traceParent = null, string? traceState = null,
+        IReadOnlyDictionary<string, string>? headers = null)
     {
         var writer = new PostcardWriter(stackalloc byte[256]);
         try
         {
+            if (headers?.Count > 0)
+            {
+                foreach (var (name, value) in headers.OrderBy(static header => header.Key, StringComparer.Ordinal))
+                {
+                    writer.WriteString(name);
+                    writer.WriteString(value);
+                }
+
+                var pairs = writer.Written.ToArray();
+                writer.Reset();
+                writer.WriteRaw(Marker);
+                writer.WriteBytes(pairs);
+            }
+
             foreach (var header in (ReadOnlySpan<string?>)[id, key, traceParent, traceState])
                 writer.WriteString(header);
             return [.. writer.Written, .. payload];
@@ -50,5 +74,17 @@ internal readonly ref struct JobBody
         {
             writer.Dispose();
         }
+    }
+
+    /// <summary>Decodes the application's headers.</summary>
+    public IReadOnlyDictionary<string, string> ReadHeaders()
+    {
+        if (_customHeaders.IsEmpty)
+            return ReadOnlyDictionary<string, string>.Empty;
+        var headers = new Dictionary<string, string>(StringComparer.Ordinal);
+        var reader = new PostcardReader(_customHeaders);
+        while (reader.TryReadString(out var name) && reader.TryReadString(out var value))
+            headers[name] = value;
+        return headers;
     }
 }

@@ -13,15 +13,21 @@ namespace Mosaik.Jobs.Protocol;
 internal sealed partial record JobCommand(
     CommandNumber Number, Presence Presence, Admission Admission, Settlement[] Settlements, NewJob[] Jobs, Operation[] Operations, Expiration[] Expirations)
 {
+    /// <summary>The fields of feature level 2, or null in a command of level 1. <see cref="JobCommandCodec"/> encodes them.</summary>
+    [PropertyShape(Ignore = true)]
+    public CommandExtension? Extension { get; init; }
+
     /// <summary>Whether the command is within the bounds that the state machine relies on.</summary>
     public bool IsValid() =>
         Presence is { Node.Length: <= JobLimits.NameLength, Offers.Length: <= JobLimits.Groups, Renewal: >= 0 and <= long.MaxValue / 2 }
+        && (Extension?.IsValid(Jobs.Length)
+            ?? !(Array.Exists(Jobs, static job => JobBody.HasCustomHeaders(job.Body)) || Array.Exists(Settlements, static item => item.Outcome == Outcome.Discarded)))
         && Presence.LeaseMs is > 0 and <= JobLimits.LeaseMs
         && Array.TrueForAll(Presence.Offers, static offer => IsName(offer.Group) && offer.Slots is >= 0 and <= JobLimits.Concurrency)
         && Presence.Offers.DistinctBy(static offer => offer.Group, StringComparer.Ordinal).Count() == Presence.Offers.Length
         && Admission is { Groups.Length: <= JobLimits.Groups, IdWindowMs: >= 0 and <= JobLimits.DelayMs } && Array.TrueForAll(Admission.Groups, IsName)
         && Math.Max(Math.Max(Settlements.Length, Jobs.Length), Operations.Length) <= JobLimits.BatchItems
-        && Array.TrueForAll(Settlements, static item => item is { Outcome: <= Outcome.Declined, DelayMs: >= 0 and <= JobLimits.DelayMs, Error.Length: <= JobLimits.ErrorLength })
+        && Array.TrueForAll(Settlements, static item => item is { Outcome: <= Outcome.Discarded, DelayMs: >= 0 and <= JobLimits.DelayMs, Error.Length: <= JobLimits.ErrorLength })
         && Array.TrueForAll(Jobs, static job => job.DelayMs is >= 0 and <= JobLimits.DelayMs && JobBody.IsValid(job.Body)
             && job.Occurrence is null or { Name.Length: <= JobLimits.NameLength, Definition.Length: <= JobLimits.TextLength, At: >= 0 })
         && Array.TrueForAll(Operations, static item => item is { Verb: <= Verb.AddSchedule, Name.Length: <= JobLimits.NameLength, Definition.Length: <= JobLimits.TextLength });
@@ -63,7 +69,7 @@ internal sealed record Operation(Verb Verb, string Name, long Number, string Def
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Expiration(ulong Session, long Renewal);
 
-/// <summary>One result for each settlement, job and operation of a command, in that order.</summary>
+/// <summary>One result for each settlement, job, operation and control of a command, in that order.</summary>
 [GenerateShape]
 internal sealed partial record JobReply(int[] Results)
 {
@@ -74,6 +80,9 @@ internal sealed partial record JobReply(int[] Results)
 
     /// <summary>Results that the local session, rather than the state machine, reports when a request times out.</summary>
     public const int NotSubmitted = -4, Unknown = -5;
+
+    /// <summary>The job exceeds the quota of a consumer group. Such a job does not wait, because it would block the jobs of other groups.</summary>
+    public const int GroupFull = -6;
 }
 
 internal enum Outcome : byte
@@ -87,6 +96,9 @@ internal enum Outcome : byte
 
     /// <summary>The worker's release cannot deserialize the job. The attempt is not counted.</summary>
     Declined,
+
+    /// <summary>The job has failed permanently, and is deleted instead of becoming a dead letter. Requires feature level 2.</summary>
+    Discarded,
 }
 
 internal enum Verb : byte

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using PolyType;
 
 namespace Mosaik.Jobs.Protocol;
 
@@ -12,12 +13,35 @@ namespace Mosaik.Jobs.Protocol;
 internal sealed class JobCommandCodec : IDatumCodec<JobCommand>
 {
     private readonly PostcardDatumCodec<JobCommand> _postcard = new() { Form = PostcardForm.Canonical };
+    private readonly PostcardDatumCodec<ExtendedCommand> _extended = new() { Form = PostcardForm.Canonical };
 
     public static JobCommandCodec Instance { get; } = new();
 
-    /// <inheritdoc/>
-    public void Encode(JobCommand datum, IBufferWriter<byte> writer) => _postcard.Encode(datum, writer);
+    public static int GetLevel(ReadOnlySpan<byte> command) => command.StartsWith(CommandExtension.Marker) ? 2 : 1;
 
     /// <inheritdoc/>
-    public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out JobCommand datum) => _postcard.TryDecode(payload, out datum) && datum.IsValid();
+    public void Encode(JobCommand datum, IBufferWriter<byte> writer)
+    {
+        if (datum.Extension is null)
+        {
+            _postcard.Encode(datum, writer);
+            return;
+        }
+
+        writer.Write(CommandExtension.Marker);
+        _extended.Encode(new ExtendedCommand(datum, datum.Extension), writer);
+    }
+
+    /// <inheritdoc/>
+    public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out JobCommand datum)
+    {
+        if (GetLevel(payload) == 1)
+            return _postcard.TryDecode(payload, out datum) && datum.IsValid();
+        datum = _extended.TryDecode(payload[CommandExtension.Marker.Length..], out var parts) ? parts.Command with { Extension = parts.Extension } : null;
+        return datum is not null && datum.IsValid();
+    }
 }
+
+/// <summary>The encoding of a command of feature level 2, after its marker.</summary>
+[GenerateShape]
+internal sealed partial record ExtendedCommand(JobCommand Command, CommandExtension Extension);

@@ -3,6 +3,7 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>The limits of a work queue. They affect the state machine's behavior, so all members must use the same values.</summary>
 internal static class JobLimits
 {
+    public const int MaxLevel = 2;
     public const int PayloadBytes = 1024 * 1024;
     public const int NameLength = 64;
 
@@ -10,6 +11,8 @@ internal static class JobLimits
     public const int TextLength = 512;
 
     public const int ErrorLength = 2000;
+    public const int HeadersBytes = 16 * 1024;
+    public const int Types = 256;
     public const int Groups = 64;
     public const int Schedules = 1024;
     public const int Concurrency = 1024;
@@ -25,4 +28,14 @@ internal static class JobLimits
 
     public const long LeaseMs = TimeSpan.MillisecondsPerDay;
     public const long DelayMs = 3650 * TimeSpan.MillisecondsPerDay;
+
+    /// <summary>The minimum lease of a process that has withdrawn its slots because it is idle.</summary>
+    public const long IdleLeaseMs = 2 * TimeSpan.MillisecondsPerMinute;
+
+    /// <summary>
+    /// Returns the size up to which an origin may fill a queue or a consumer group. A handler frees the space of its own job only after it
+    /// has enqueued its follow-up jobs, so a full queue could not drain without a reserve for handlers.
+    /// </summary>
+    public static long AddReserve(long maxBytes, JobOrigin origin, long jobBytes) =>
+        maxBytes + Math.Min(long.MaxValue - maxBytes, (int)origin * Math.Clamp(jobBytes, maxBytes / 8, maxBytes));
 }

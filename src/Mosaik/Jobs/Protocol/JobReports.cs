@@ -3,8 +3,10 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>Describes a work queue for operators.</summary>
 internal static class JobReports
 {
-    public static ConsumerGroupStatistics[] Statistics(JobTableCore table, long now) =>
-        [.. table.Groups.Select(group => StatisticsOf(table, group, Math.Max(now, table.Time)))];
+    private const long WakeUpMs = 5000;
+
+    public static ConsumerGroupStatistics[] Statistics(JobTableCore table, long now, long maxBytes = long.MaxValue) =>
+        [.. table.Groups.Select(group => StatisticsOf(table, group, Math.Max(now, table.Time), maxBytes))];
 
     /// <summary>The longest-running jobs.</summary>
     public static JobRow[] Running(JobTableCore table, int limit) =>
@@ -25,20 +27,33 @@ internal static class JobReports
             .OrderBy(static row => row.Job.Number).Take(limit),
     ];
 
-    private static ConsumerGroupStatistics StatisticsOf(JobTableCore table, Backlog group, long now)
+    private static ConsumerGroupStatistics StatisticsOf(JobTableCore table, Backlog group, long now, long maxBytes)
     {
         var totals = group.Totals with { };
         totals.Sample(now);
         var seconds = Math.Max(1, (now - totals.Older.At) / 1000.0);
+
+        // An idle worker has a long lease, but reacts to a ready job immediately. If the worker has not reacted, it has probably crashed.
+        var isWakeUpOverdue = !group.Policy.IsPaused && group.OldestReady < now - WakeUpMs;
+        var firstStart = table.Running.Where(attempt => attempt.Group == group.Name).Select(static attempt => attempt.StartedAt).Append(now).Min();
         return new ConsumerGroupStatistics
         {
             Name = group.Name,
-            Workers = table.Holders.Count(holder => holder.OfferFor(group.Name) is not null),
+            Workers = table.Holders.Count(holder => holder.OfferFor(group.Name) is not null
+                && !(isWakeUpOverdue && holder is { HasNoSlotsOrJobs: true, Presence.LeaseMs: >= JobLimits.IdleLeaseMs })),
             Waiting = group.Waiting,
             Delayed = group.Delayed,
             Running = table.Holders.Sum(holder => holder.CountRunning(group.Name)),
             DeadLetters = group.Dead.Count,
             Completed = totals.Completed,
+            Enqueued = totals.Enqueued,
+            Failed = totals.Failed,
+            FailuresSinceCompletion = group.RecentFailures.Count,
+            LastError = group.RecentFailures.LastError,
+            Bytes = group.Bytes,
+            MaxBytes = table.GetQuota(group, maxBytes) is not long.MaxValue and var quota ? quota : 0,
+            IsPaused = group.Policy.IsPaused,
+            OldestRunningAge = TimeSpan.FromMilliseconds(now - firstStart),
             OldestAge = TimeSpan.FromMilliseconds(now - Math.Min(now, group.OldestDue)),
             EnqueuedPerSecond = (totals.Enqueued - totals.Older.Enqueued) / seconds,
             CompletedPerSecond = (totals.Completed - totals.Older.Completed) / seconds,

@@ -2,17 +2,38 @@ using Mosaik.Services.Protocol.Sessions;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>A local request to the work queue: an administrative operation if <c>Operation</c> is set, and otherwise a job to enqueue.</summary>
+/// <summary>A local request to the work queue: an operation, a control or, if neither is set, a job to enqueue.</summary>
 internal class JobRequest : SessionRequest
 {
     public NewJob Job { get; init; }
 
+    public JobDetails Details { get; init; }
+
+    public JobOrigin Origin { get; init; }
+
     public Operation? Operation { get; init; }
 
+    public JobControl? Control { get; init; }
+
+    public bool IsJob => Operation is null && Control is null;
+
+    /// <summary>Whether the request requires feature level 2. A job's type alone does not, because level 1 has no subscriptions.</summary>
+    public bool NeedsExtension => IsJob ? Details.IfExists != JobConflict.Ignore || JobBody.HasCustomHeaders(Job.Body) : Control is not null;
+
     /// <summary>A result code from <see cref="JobReply"/>, or the number of affected jobs. Null while the request is pending.</summary>
-    public int? Result { get; set; }
+    public int? Result { get; private set; }
 
     public override bool IsAnswered => Result is not null;
 
-    public int Bytes => JobLimits.Overhead + (Operation is null ? Job.Body.Length : 0);
+    public int Bytes => JobLimits.Overhead + (IsJob ? Job.Body.Length : Control?.CountBytes() ?? 0);
+
+    /// <summary>Sets the result and adds the request to <paramref name="answered"/>, unless the request already has a result.</summary>
+    public bool TryAnswer(int result, List<JobRequest> answered)
+    {
+        if (IsAnswered)
+            return false;
+        Result = result;
+        answered.Add(this);
+        return true;
+    }
 }

@@ -6,15 +6,21 @@ internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
 
+    // Most handlers return right after they have completed their job explicitly. Their slot stays on offer for this time, which saves a
+    // round trip per job.
+    private static readonly TimeSpan ReturnTimeout = TimeSpan.FromMilliseconds(100);
+
     private readonly List<LocalWorker> _workers = [];
     private readonly List<LocalAttempt> _attempts = [];
     private readonly HashSet<long> _tokens = [];
     private readonly Queue<LocalAttempt> _settling = [];
     private bool _hasTableChanged;
+    private TimeSpan _nextReturnDeadline = TimeSpan.MaxValue;
 
     public IReadOnlyList<LocalWorker> Workers => _workers;
 
     private TimeSpan NextWorkerDeadline => _workers.Select(static worker => worker.LeavesAt ?? TimeSpan.MaxValue)
+        .Append(_nextReturnDeadline)
         .Append(_attempts.Exists(CanBeLost) ? _leases.ValidUntil : TimeSpan.MaxValue).Min();
 
     /// <summary>Adds a worker. This process must not already have a worker in the same consumer group.</summary>
@@ -42,15 +48,16 @@ internal sealed partial class JobSessionCore
 
     private static bool CanBeLost(LocalAttempt attempt) => attempt is { Worker: not null, IsLost: false, IsAccepted: not true };
 
-    // Returns the capacity that each worker offers to the queue. A handler that keeps running after its job was revoked still occupies a
-    // slot.
+    // Returns the capacity that each worker offers to the queue. A handler that keeps running after its job was revoked or settled still
+    // occupies a slot.
     private IEnumerable<Offer> Offers() => _workers.Where(static worker => !worker.IsStopping).Select(worker =>
-        worker.Offer with { Slots = worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt is { IsHeld: false, IsLost: true }) });
+        worker.Offer with { Slots = _isIdle ? 0 : worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.OutlivesJob) });
 
     private void AdvanceWorkers(TimeSpan now)
     {
         if (_hasTableChanged)
             ReadAssignments();
+        FindLingeringHandlers(now);
         var (isValid, isFresh) = (now < _leases.ValidUntil, now < _leases.FreshUntil);
         foreach (var attempt in _attempts)
         {
@@ -74,7 +81,8 @@ internal sealed partial class JobSessionCore
     private void ReadAssignments()
     {
         _hasTableChanged = false;
-        var running = Table.FindHolder(_id)?.Running;
+        var own = Table.FindHolder(_id);
+        var running = own?.Running;
         foreach (var attempt in _attempts)
             attempt.IsHeld = running?.ContainsKey(attempt.Assignment.Token) == true;
         foreach (var assignment in running?.Values ?? [])
@@ -82,13 +90,32 @@ internal sealed partial class JobSessionCore
             if (_tokens.Add(assignment.Token))
                 _attempts.Add(new LocalAttempt(assignment));
         }
+
+        if (own is not { Withdrawn.Count: > 0 })
+            return;
+        foreach (var attempt in _attempts)
+            attempt.IsWithdrawn |= own.Withdrawn.GetValueOrDefault(attempt.Assignment.Token) == Withdrawal.Canceled;
+    }
+
+    private void FindLingeringHandlers(TimeSpan now)
+    {
+        _nextReturnDeadline = TimeSpan.MaxValue;
+        foreach (var attempt in _attempts)
+        {
+            if (attempt is not { Worker: not null, IsHeld: false, OutlivesJob: false })
+                continue;
+            var releasedAt = attempt.ReleasedAt ??= now;
+            attempt.OutlivesJob = attempt.IsLost || attempt.Settlement is null || now - releasedAt >= ReturnTimeout;
+            if (!attempt.OutlivesJob && releasedAt < _nextReturnDeadline - ReturnTimeout)
+                _nextReturnDeadline = releasedAt + ReturnTimeout;
+        }
     }
 
     private void CancelIfNeeded(LocalAttempt attempt, LocalWorker worker, bool isLeaseValid)
     {
         var isRevoked = attempt is { IsHeld: false, Settlement: null } or { IsAccepted: false };
         var isLost = CanBeLost(attempt) && (isRevoked || !isLeaseValid);
-        if (!isLost && (attempt.IsCanceled || !worker.IsStopping))
+        if (!isLost && (attempt.IsCanceled || !(worker.IsStopping || attempt.IsWithdrawn)))
             return;
         (attempt.IsCanceled, attempt.IsLost) = (true, isLost);
         Effects.Canceled.Add(attempt);
@@ -96,7 +123,7 @@ internal sealed partial class JobSessionCore
 
     private void TryStart(LocalAttempt attempt, bool isLeaseFresh)
     {
-        if (_workers.Find(worker => worker.Offer.Group == attempt.Assignment.Group) is not { IsStopping: false } worker)
+        if (_workers.Find(worker => worker.Offer.Group == attempt.Assignment.Group) is not { IsStopping: false } worker || attempt.IsWithdrawn || IsOverbooked(worker))
         {
             Settle(attempt, Outcome.Returned);
         }
@@ -107,6 +134,10 @@ internal sealed partial class JobSessionCore
             Effects.Started.Add(attempt);
         }
     }
+
+    // A job must not wait on this process for a slot that a lingering handler occupies, because another worker may be idle.
+    private bool IsOverbooked(LocalWorker worker) =>
+        worker.Executing >= worker.Offer.Slots && !_attempts.Exists(attempt => attempt.Worker == worker && attempt is { IsHeld: false, OutlivesJob: false });
 
     private bool IsRegistered(string group) => _inFlight?.Presence.Offers.Any(offer => offer.Group == group) == true
         || (Table.FindHolder(_id) is { } own && (own.OfferFor(group) is not null || own.CountRunning(group) > 0));

@@ -16,6 +16,8 @@ namespace Mosaik.Jobs.Protocol;
 /// </remarks>
 internal sealed partial class JobSessionCore
 {
+    private const int RetryErrorLength = 500;
+
     private static readonly TimeSpan MinTickInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly ulong _id;
@@ -26,10 +28,6 @@ internal sealed partial class JobSessionCore
     private ulong _lastNumber;
     private long _lastRenewal;
     private TimeSpan _appliedAt;
-
-    // The earliest time at which this node may expire leases, or null if this node is not the leader. A new leader waits for a grace
-    // period, so that live processes can renew their leases after an outage.
-    private TimeSpan? _mayExpireLeasesAt;
 
     public JobSessionCore(ulong id, SessionSettings settings)
     {
@@ -43,6 +41,9 @@ internal sealed partial class JobSessionCore
 
     public JobEffects Effects { get; } = new();
 
+    /// <summary>Whether a local worker has a subscription that cannot be sent before feature level 2 is active.</summary>
+    public bool AwaitsLevel => Table.Level == 1 && _workers.Exists(static worker => worker.Subscription is not null);
+
     /// <summary>
     /// The time at which this process next has a command to send. Only the leader sends commands in order to expire leases or to make
     /// delayed jobs ready.
@@ -54,14 +55,14 @@ internal sealed partial class JobSessionCore
             if (_inFlight is not null)
                 return TimeSpan.MaxValue;
             var own = Table.FindHolder(_id);
-            if (_settling.Count > 0 || !Offers().SequenceEqual(own?.Presence.Offers ?? []))
+            if (_settling.Count > 0 || !Offers().SequenceEqual(own?.Presence.Offers ?? []) || (Table.Level > 1 && FindChangedSubscriptions() is not null))
                 return TimeSpan.Zero;
-            var next = Min(_requests.NextSend(Table), own is null ? TimeSpan.MaxValue : _leases.RenewAt);
-            if (_mayExpireLeasesAt is not { } from)
+            var next = Min(_requests.NextSend(Table), own is null ? TimeSpan.MaxValue : GetRenewalTime(own));
+            if (_leaderSince is null)
                 return next;
             if (Table.NextDue is not long.MaxValue and var due)
                 next = Min(next, _appliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(Math.Clamp(due - Table.Time, 0, JobLimits.LeaseMs))));
-            return Min(next, Max(from, _leases.NextExpiration));
+            return Table.Holders.Select(GetExpirationTime).Append(next).Min();
         }
     }
 
@@ -88,27 +89,39 @@ internal sealed partial class JobSessionCore
 
     public TimeSpan Advance(TimeSpan now, bool isLeader, TimeSpan timeoutsStartAt = default)
     {
-        _mayExpireLeasesAt = isLeader ? _mayExpireLeasesAt ?? now + (_settings.Lease / 4) : null;
+        _leaderSince = isLeader ? _leaderSince ?? now : null;
         AdvanceWorkers(now);
+        DetectIdleness(now);
         return Min(_requests.Expire(now, timeoutsStartAt), NextWorkerDeadline);
     }
 
     public JobCommand TakeCommand(TimeSpan now)
     {
         _lastRenewal = Math.Max(_lastRenewal + 1, now.Ticks);
-        _requests.Take(Table, now);
+        var maxBytes = _requests.Take(Table, now);
+
+        // The extension is built before the jobs, so that a concurrent cancellation can never leave a job without its details.
+        var extension = Table.Level > 1 || _requests.NeedsExtension ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
         return _inFlight = new JobCommand(
             Table.Sessions.CreateCommandNumber(_id, ++_lastNumber),
-            new Presence(_settings.Node, _lastRenewal, (long)Math.Ceiling(_settings.Lease.TotalMilliseconds), [.. Offers()]),
-            _settings.Admission,
-            [.. _settling.Take(JobLimits.BatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault())],
+            new Presence(_settings.Node, _lastRenewal, LeaseMs, [.. Offers()]),
+            _settings.Admission with { MaxBytes = maxBytes },
+            BuildSettlements(),
             _requests.BuildJobs(),
             _requests.BuildOperations(),
-            now >= _mayExpireLeasesAt ? [.. _leases.GetExpired(now).Select(static lease => new Expiration(lease.Holder, lease.Renewal.Ticks))] : []);
+            [.. Table.Holders.Where(holder => GetExpirationTime(holder) <= now).Select(static holder => new Expiration(holder.Session, holder.Presence.Renewal))])
+        {
+            Extension = extension,
+        };
     }
 
     /// <summary>Rebuilds the in-flight command for a retry. Requests that have since failed or been canceled are replaced with no-ops.</summary>
-    public JobCommand RebuildCommand() => _inFlight! with { Jobs = _requests.BuildJobs(), Operations = _requests.BuildOperations() }; // called only while in flight
+    public JobCommand RebuildCommand() => _inFlight! with // called only while in flight
+    {
+        Jobs = _requests.BuildJobs(),
+        Operations = _requests.BuildOperations(),
+        Extension = _inFlight.Extension is { } extension ? extension with { Controls = _requests.BuildControls() } : null,
+    };
 
     /// <summary>Handles the reply to the in-flight command, after the local replica has applied that command.</summary>
     public void OnExecuted(TimeSpan now)
@@ -141,13 +154,32 @@ internal sealed partial class JobSessionCore
         AdvanceWorkers(TimeSpan.MaxValue);
     }
 
-    private void TrackLease(ulong session, TimeSpan now)
+    private Settlement[] BuildSettlements()
     {
-        _hasTableChanged = true;
-        if (Table.FindHolder(session)?.Presence is { } presence)
-            _leases.OnRenewed(session, TimeSpan.FromTicks(presence.Renewal), TimeSpan.FromMilliseconds(presence.LeaseMs), now);
-        else
-            _leases.Remove(session);
+        var (settlements, errorBytes) = (_settling.Take(JobLimits.BatchItems).Select(static attempt => attempt.Settlement.GetValueOrDefault()).ToArray(), 0L);
+        foreach (ref var settlement in settlements.AsSpan())
+        {
+            if (Table.Level == 1 && settlement.Outcome == Outcome.Discarded)
+                settlement = settlement with { Outcome = Outcome.Dead };
+            if (settlement is { Outcome: not Outcome.Dead, Error.Length: > RetryErrorLength })
+                settlement = settlement with { Error = JobText.Shorten(settlement.Error, RetryErrorLength) };
+            if (settlement.Outcome != Outcome.Dead)
+                continue;
+
+            // The state machine of level 1 stores the error of a dead letter without checking the queue's size, so the sender has to check.
+            // The sender takes less than an equal share of the space, because its replica may not show all workers yet.
+            settlement = settlement with { Error = Table.FitError(settlement.Error, _settings.Admission.MaxBytes, errorBytes, 2 * (Table.Holders.Count + 1)) };
+            errorBytes += 2 * settlement.Error.Length;
+        }
+
+        return settlements;
+    }
+
+    /// <summary>Returns the subscriptions of the registered workers, or null if the queue already has these subscriptions.</summary>
+    private Subscription[]? FindChangedSubscriptions()
+    {
+        Subscription[] wanted = [.. _workers.Select(static worker => worker.Subscription).OfType<Subscription>().Where(item => Offers().Any(offer => offer.Group == item.Group))];
+        return wanted.SequenceEqual(Table.FindHolder(_id)?.Subscriptions ?? [], Subscription.ByValue) ? null : wanted;
     }
 }
 

@@ -1,3 +1,4 @@
+using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Postcard;
 using PolyType;
 
@@ -28,8 +29,12 @@ internal sealed partial class JobTableCore
                 parts.Add(Split(jobs, static job => job.CountBytes()).Select(chunk => new SavedPiece { Group = index, Place = place, Jobs = chunk }));
         }
 
-        parts.Add(Split(_ids.ToArray(), static entry => JobIds.BytesOf(entry.Id)).Select(static chunk => new SavedPiece { Ids = chunk }));
-        return Sessions.Save().Concat(parts.SelectMany(static part => part, static (_, piece) => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(piece)));
+        if (Level == 1)
+            parts.Add(SplitIds().Select(static chunk => new SavedPiece { Ids = Array.ConvertAll(chunk, static entry => new KnownId(entry.Id, entry.Copies, entry.Time)) }));
+        var pieces = parts.SelectMany(static part => part);
+        return Sessions.Save()
+            .Concat((Level > 1 && _groups.Count > 1 ? OmitRepeatedBodies(pieces) : pieces).Select(static piece => (ReadOnlyMemory<byte>)PostcardSerializer.Default.Encode(piece)))
+            .Concat((Level > 1 ? SaveExtensions() : []).Select(static piece => new ReadOnlyMemory<byte>([.. CommandExtension.Marker, .. PostcardSerializer.Default.Encode(piece)])));
     }
 
     /// <summary>
@@ -41,8 +46,15 @@ internal sealed partial class JobTableCore
         for (var read = LoadSessions(pieces); read > 0; read--)
             pieces.Dequeue();
         Dictionary<long, byte[]> bodies = [];
+        Dictionary<string, long> numbers = new(StringComparer.Ordinal);
         while (pieces.TryDequeue(out var bytes))
-            Load(PostcardSerializer.Default.Decode<SavedPiece>(bytes.Span, PostcardForm.Canonical), bodies);
+        {
+            if (bytes.Span.StartsWith(CommandExtension.Marker))
+                LoadExtension(PostcardSerializer.Default.Decode<SavedExtension>(bytes.Span[CommandExtension.Marker.Length..], PostcardForm.Canonical));
+            else
+                Load(PostcardSerializer.Default.Decode<SavedPiece>(bytes.Span, PostcardForm.Canonical), bodies, numbers);
+        }
+
         return this;
     }
 
@@ -68,9 +80,55 @@ internal sealed partial class JobTableCore
         }
     }
 
+    /// <summary>Replaces the body of a job with an empty array if the snapshot already contains the job for another consumer group.</summary>
+    private static IEnumerable<SavedPiece> OmitRepeatedBodies(IEnumerable<SavedPiece> pieces)
+    {
+        HashSet<long> written = [];
+        foreach (var piece in pieces)
+            yield return piece with { Running = Array.ConvertAll(piece.Running, attempt => attempt with { Job = Omit(attempt.Job) }), Jobs = Array.ConvertAll(piece.Jobs, Omit) };
+
+        StoredJob Omit(StoredJob job) => written.Add(job.Number) ? job : job with { Body = [] };
+    }
+
+    private IEnumerable<IdEntry[]> SplitIds() => Split(_ids.ToArray(), static entry => JobIds.BytesOf(entry.Id));
+
+    private IEnumerable<SavedExtension> SaveExtensions()
+    {
+        List<SavedExtension> settings = [new() { Queue = new(IsPaused, ConcurrencyLimit) }];
+        settings.AddRange(_groups.Select(static group => new SavedExtension { Group = new(group.Name, group.Policy) }));
+        foreach (var holder in Holders)
+        {
+            settings.Add(new() { Worker = new(holder.Session, [], [.. holder.Withdrawn.Select(static item => new SavedWithdrawal(item.Key, item.Value))]) });
+            settings.AddRange(holder.Subscriptions.Select(subscription => new SavedExtension { Worker = new(holder.Session, [subscription], []) }));
+        }
+
+        return settings
+            .Concat(SplitIds().Select(static chunk => new SavedExtension { Ids = chunk }))
+            .Concat(Receipts.ToArray().Select(static receipt => new SavedExtension { Receipt = receipt }));
+    }
+
+    private void LoadExtension(SavedExtension piece)
+    {
+        if (piece.Queue is { } queue)
+            (Level, IsPaused, ConcurrencyLimit) = (2, queue.IsPaused, queue.ConcurrencyLimit);
+        if (piece.Group is { } group)
+            (FindGroup(group.Name) ?? throw new InvalidDataException("The snapshot of the work queue refers to an unknown consumer group.")).Policy = group.Policy;
+        if (piece.Worker is { } worker)
+        {
+            var holder = FindHolder(worker.Session) ?? throw new InvalidDataException("The snapshot of the work queue refers to an unknown worker.");
+            holder.Subscriptions = [.. holder.Subscriptions, .. worker.Subscriptions];
+            foreach (var (token, reason) in worker.Withdrawn)
+                holder.Withdrawn[token] = reason;
+        }
+
+        Array.ForEach(piece.Ids, _ids.Set);
+        if (piece.Receipt is { } receipt)
+            Receipts.Add(receipt);
+    }
+
     private int LoadSessions(Queue<ReadOnlyMemory<byte>> pieces) => Sessions.Load([.. pieces]);
 
-    private void Load(SavedPiece piece, Dictionary<long, byte[]> bodies)
+    private void Load(SavedPiece piece, Dictionary<long, byte[]> bodies, Dictionary<string, long> numbers)
     {
         if (piece.Head is { } head)
         {
@@ -85,27 +143,35 @@ internal sealed partial class JobTableCore
         foreach (var attempt in piece.Running)
         {
             Require(FindHolder(attempt.Session) is not null && FindGroup(attempt.Group) is not null, attempt.Job);
-            _holders[attempt.Session].Running.Add(attempt.Token, attempt);
-            GroupOf(attempt).TryOwnKey(attempt.Job);
-            _jobBytes += attempt.Job.CountBytes();
+            var job = Adopt(GroupOf(attempt), attempt.Job);
+            _holders[attempt.Session].Running.Add(attempt.Token, attempt with { Job = job });
+            GroupOf(attempt).TryOwnKey(job);
         }
 
         foreach (var job in piece.Jobs)
         {
-            Require(piece.Group >= 0 && piece.Group < _groups.Count, job);
-
-            // The snapshot contains a separate copy of a job for each consumer group. Share the body among the copies to save memory.
-            var isRepeated = _groups.Count > 1 && !bodies.TryAdd(job.Number, job.Body) && bodies[job.Number].AsSpan().SequenceEqual(job.Body);
-            _groups[piece.Group].Restore(piece.Place, isRepeated ? job with { Body = bodies[job.Number] } : job);
-            _jobBytes += job.CountBytes();
+            Require(piece.Group >= 0 && piece.Group < _groups.Count && piece.Place <= JobPlace.Successor, job);
+            _groups[piece.Group].Restore(piece.Place, Adopt(_groups[piece.Group], job));
         }
 
-        foreach (var entry in piece.Ids)
-            _ids.Add(entry);
+        foreach (var (id, copies, time) in piece.Ids)
+            _ids.Set(new IdEntry(id, copies, time, numbers.GetValueOrDefault(id), copies > 0 ? JobState.Completed : JobState.Unknown, FinishedAt: Time));
 
-        static void Require(bool hasPlace, StoredJob job)
+        // The copies of a job in all consumer groups share one body.
+        StoredJob Adopt(Backlog group, StoredJob job)
         {
-            if (!hasPlace || !JobBody.IsValid(job.Body))
+            if (_groups.Count > 1 && !bodies.TryAdd(job.Number, job.Body))
+                job = job with { Body = bodies[job.Number] };
+            Require(JobBody.IsValid(job.Body), job);
+            if (job.ReadId() is { } id)
+                numbers[id] = job.Number;
+            Account(group, job, 1);
+            return job;
+        }
+
+        static void Require(bool condition, StoredJob job)
+        {
+            if (!condition)
                 throw new InvalidDataException($"Job {job.Number} in the snapshot of the work queue is malformed.");
         }
     }
@@ -136,3 +202,26 @@ internal sealed partial record SavedPiece
 
     public KnownId[] Ids { get; init; } = [];
 }
+
+/// <summary>A snapshot chunk of feature level 2. These chunks follow all chunks of level 1.</summary>
+[GenerateShape]
+internal sealed partial record SavedExtension
+{
+    public SavedQueue? Queue { get; init; }
+
+    public SavedGroup? Group { get; init; }
+
+    public SavedWorker? Worker { get; init; }
+
+    public IdEntry[] Ids { get; init; } = [];
+
+    public OutboxReceipt? Receipt { get; init; }
+}
+
+internal sealed record SavedQueue(bool IsPaused, int ConcurrencyLimit);
+
+internal sealed record SavedGroup(string Name, GroupPolicy Policy);
+
+internal sealed record SavedWorker(ulong Session, Subscription[] Subscriptions, SavedWithdrawal[] Withdrawn);
+
+internal sealed record SavedWithdrawal(long Token, Withdrawal Reason);

@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Postcard;
 using Mosaik.Waiting;
 
@@ -12,22 +13,32 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
     private readonly SortedList<ulong, Holder> _holders = [];
     private readonly SortedList<string, Occurrence> _schedules = new(StringComparer.Ordinal);
     private readonly JobIds _ids = new();
-    private long _lastNumber, _lastToken, _jobBytes;
+    private long _lastNumber, _lastToken;
 
     public SessionTable Sessions { get; } = new();
 
     /// <summary>The leader's timestamp on the last applied command, in Unix milliseconds.</summary>
     public long Time { get; private set; }
 
-    /// <summary>The size of the queue, as counted against the <c>MaxBytes</c> limit.</summary>
-    public long Bytes => _jobBytes + _ids.Bytes;
+    /// <summary>
+    /// The feature level, which the first command of level 2 raises. The level thus follows from the commands alone, also in an offline
+    /// replica.
+    /// </summary>
+    public int Level { get; private set; } = 1;
+
+    public JobIds Ids => _ids;
+
+    /// <summary>The ids of the jobs that the last command has removed from a consumer group or turned into dead letters.</summary>
+    public List<string> EndedIds { get; } = [];
+
+    public IEnumerable<Assignment> Running => Holders.SelectMany(static holder => holder.Running.Values);
 
     public IReadOnlyList<Backlog> Groups => _groups;
 
     public IList<Holder> Holders => _holders.Values;
 
-    /// <summary>When the next delayed job is due, or <see cref="long.MaxValue"/> if there is no delayed job.</summary>
-    public long NextDue => _groups.Count == 0 ? long.MaxValue : _groups.Min(static group => group.NextDue);
+    /// <summary>When the next delayed job is due or the next dead letter expires, or <see cref="long.MaxValue"/>.</summary>
+    public long NextDue => _groups.Count == 0 ? long.MaxValue : _groups.Min(static group => Math.Min(group.NextDue, group.NextDeletion));
 
     public Holder? FindHolder(ulong session) => _holders.GetValueOrDefault(session);
 
@@ -39,35 +50,42 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
     /// </summary>
     public Occurrence? FindSchedule(string name) => _schedules.GetValueOrDefault(name);
 
-    /// <summary>Returns the number of bytes that a new job would add to the queue's size.</summary>
-    public long BytesOf(NewJob job) =>
-        (Math.Max(1L, _groups.Count) * (JobLimits.Overhead + job.Body.Length)) + JobIds.BytesOf(JobBody.TextOf(new JobBody(job.Body).Id));
+    /// <summary>Prevents a restored queue from reusing job numbers, by which operators and handlers identify jobs.</summary>
+    public void SkipNumbers(NumberSkip skip) => _lastNumber = (long)skip.Apply((ulong)_lastNumber);
 
     public void Apply(JobCommand command, long time)
     {
         if (!Sessions.IsNew(command.Number))
             return;
         Time = Math.Max(Time, time);
-        var sender = Renew(command.Number.Session, command.Presence);
+        EndedIds.Clear();
+        var extension = command.Extension;
+        if (extension is not null)
+            Level = 2;
+        var sender = Renew(command.Number.Session, command.Presence, extension?.Subscriptions);
         var hasGroups = Array.TrueForAll(command.Admission.Groups, TryAddGroup);
         _ids.Expire(Time);
         foreach (var group in _groups)
         {
             group.Totals.Sample(Time);
             group.Promote(Time, promotionLimit);
+            EnforcePolicy(group);
         }
 
         var results = new List<int>(command.Settlements.Length + command.Jobs.Length);
         foreach (var settlement in command.Settlements)
-            results.Add(Settle(sender, settlement));
+            results.Add(Settle(sender, settlement, command.Admission));
         var isFull = false;
-        foreach (var job in command.Jobs)
-            results.Add(hasGroups ? Enqueue(job, command.Admission, ref isFull) : JobReply.TooManyGroups);
+        var origin = extension?.Origin ?? JobOrigin.Publisher;
+        for (var i = 0; i < command.Jobs.Length; i++)
+            results.Add(hasGroups ? Enqueue(command.Jobs[i], extension?.Details[i] ?? default, origin, command.Admission, ref isFull) : JobReply.TooManyGroups);
         results.AddRange(command.Operations.Select(Operate));
+        foreach (var control in extension?.Controls ?? [])
+            results.Add(ApplyControl(control, command.Admission));
         if (sender is { Presence.Offers: [], Running.Count: 0 })
             _holders.Remove(sender.Session);
         foreach (var expiration in command.Expirations)
-            Expire(expiration);
+            Expire(expiration, command.Admission);
         foreach (var group in _groups)
             Dispatch(group, FindHolder(sender.Session));
         Sessions.Record(command.Number, PostcardSerializer.Default.Encode(new JobReply([.. results])));
@@ -81,39 +99,10 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
         if (_groups.Count == JobLimits.Groups)
             return false;
         if (_groups is not [{ Name: "" }])
-            _groups.Add(new Backlog(new GroupTotals()));
+            _groups.Add(new Backlog(new GroupTotals()) { Policy = new(Subscription.Unrestricted, null, IsPaused) });
         _groups[^1].Totals.Name = name;
         _groups[^1].Totals.Sample(Time);
         return true;
-    }
-
-    private int Enqueue(NewJob job, Admission admission, ref bool isFull)
-    {
-        var id = JobBody.TextOf(new JobBody(job.Body).Id);
-        if (id is not null && _ids.Contains(id))
-            return JobReply.Ignored;
-        if (job.Occurrence is { } due && (due.At > Time || due.At <= FindSchedule(due.Name)?.At))
-            return JobReply.Ignored;
-
-        // Once a job does not fit, reject the remaining jobs of the command too, so that a smaller job cannot overtake it.
-        isFull = isFull || Bytes + BytesOf(job) > admission.MaxBytes;
-        if (isFull)
-            return JobReply.Full;
-        if (_groups.Count == 0)
-            TryAddGroup("");
-        if (id is not null)
-            _ids.Add(new KnownId(id, _groups.Count, admission.IdWindowMs));
-        if (job.Occurrence is { } occurrence)
-            SetSchedule(occurrence.Name, occurrence.Definition);
-        var stored = new StoredJob(++_lastNumber, Time + job.DelayMs, job.Body, null);
-        foreach (var group in _groups)
-        {
-            group.Add(stored, Time);
-            group.Totals.Enqueued++;
-            _jobBytes += stored.CountBytes();
-        }
-
-        return JobReply.Accepted;
     }
 
     /// <summary>
@@ -148,7 +137,7 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
         if (Holders.Any(holder => holder.OfferFor(group.Name) is not null || holder.CountRunning(group.Name) > 0))
             return JobReply.GroupInUse;
         foreach (var job in group.Copy().SelectMany(static part => part.Jobs))
-            Release(job);
+            Release(group, job, group.Dead.ContainsKey(job.Number) ? JobState.Discarded : JobState.Canceled);
         _groups.Remove(group);
         return JobReply.Accepted;
     }
@@ -158,27 +147,12 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
         StoredJob[] selected = operation.Number == 0 ? [.. group.Dead.Values] : group.Dead.TryGetValue(operation.Number, out var one) ? [one] : [];
         foreach (var job in selected)
         {
-            group.Dead.Remove(job.Number);
             if (operation.Verb == Verb.Remove)
-                Release(job);
+                Delete(group, job);
             else
-                group.Add(Replace(job, Time, null), Time);
+                group.Add(Replace(group, group.Take(JobPlace.Dead, job), Time, null), Time);
         }
 
         return selected.Length;
-    }
-
-    private StoredJob Replace(StoredJob job, long dueAt, JobHistory? history)
-    {
-        var next = job with { DueAt = dueAt, History = history };
-        _jobBytes += next.CountBytes() - job.CountBytes();
-        return next;
-    }
-
-    private void Release(StoredJob job)
-    {
-        _jobBytes -= job.CountBytes();
-        if (JobBody.TextOf(new JobBody(job.Body).Id) is { } id)
-            _ids.Release(id, Time);
     }
 }

@@ -5,6 +5,9 @@ internal class LocalWorker(Offer offer)
 {
     public Offer Offer => offer;
 
+    /// <summary>The settings that the worker requests for its consumer group. A value other than null activates feature level 2.</summary>
+    public virtual Subscription? Subscription => null;
+
     /// <summary>The number of handlers that this worker is currently running.</summary>
     public int Executing { get; set; }
 
@@ -33,6 +36,15 @@ internal sealed class LocalAttempt(Assignment assignment)
     public bool IsCanceled { get; set; }
 
     public bool IsLost { get; set; }
+
+    /// <summary>Whether the application or an operator has canceled the job.</summary>
+    public bool IsWithdrawn { get; set; }
+
+    /// <summary>The time at which the queue stopped assigning the job to this process, if the handler was still running.</summary>
+    public TimeSpan? ReleasedAt { get; set; }
+
+    /// <summary>Whether the handler occupies a slot that the queue would otherwise consider free.</summary>
+    public bool OutlivesJob { get; set; }
 
     /// <summary>The first result reported for this attempt. Later results are ignored.</summary>
     public Settlement? Settlement { get; set; }

@@ -31,7 +31,7 @@ internal sealed record QueueType() : DataType("work-queue", "value")
         [
             .. table.Holders.SelectMany(static holder => holder.Running.Values, static (_, attempt) => (attempt.Group, "running", attempt.Job)),
             .. table.Groups.SelectMany(static backlog => backlog.Copy().SelectMany(static part => part.Jobs, (part, job) =>
-                (backlog.Name, part.Place switch { JobPlace.Dead => "dead", JobPlace.Delayed => "delayed", _ => "waiting" }, job))),
+                (backlog.Name, part.Place switch { JobPlace.Dead => "dead", JobPlace.Delayed or JobPlace.Successor => "delayed", _ => "waiting" }, job))),
         ];
         return new(jobs.Count, jobs.OrderBy(static row => row.Job.Number).ThenBy(static row => row.Group, StringComparer.Ordinal).Select(ItemOf));
     }

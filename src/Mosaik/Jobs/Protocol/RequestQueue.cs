@@ -1,72 +1,81 @@
 using Mosaik.Groups;
-using Mosaik.Primitives;
 using Mosaik.Services.Protocol.Sessions;
+using static Mosaik.Primitives.TimeMath;
 
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Queues this process's requests and applies backpressure. While the work queue is full, enqueue requests wait in order, and
-/// administrative operations bypass them.
+/// Queues this process's requests. Administrative requests and the jobs of handlers bypass the publishers that wait for space, because only
+/// those requests can drain a full queue.
 /// </summary>
-/// <param name="maxBytes">The work queue's size limit. It also limits the total size of the requests that wait here.</param>
+/// <param name="maxBytes">The work queue's size limit.</param>
 /// <param name="timeout">The timeout of each request.</param>
 /// <param name="answered">The list to which completed requests are added.</param>
 internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequest> answered)
 {
-    private const int BatchBytes = 256 * 1024;
-
-    // How often to retry while the work queue appears full. Deduplication ids expire only when a command is applied, so the retry itself
-    // may free enough space.
-    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(1);
+    public const int BatchBytes = 256 * 1024;
 
     // No-op replacements for canceled requests. All releases ignore a recurring job that is not due yet, and a request to remove a dead
     // letter that does not exist.
     private static readonly NewJob NoJob = new(JobBody.Encode([]), 0, new Occurrence("", "", long.MaxValue));
     private static readonly Operation NoOperation = new(Verb.Remove, "", -1, "");
 
-    private long _bytes;
-    private TimeSpan? _probeAt;
+    private int _turn;
 
-    private SessionCore<JobRequest> Jobs => field ??= new(Fail);
+    public bool HasJobs => Array.Exists(Lanes, static lane => lane.Requests.WaitingCount > 0);
+
+    /// <summary>Whether the current batch has a request that only a command of level 2 can carry.</summary>
+    public bool NeedsExtension => Controls.BatchCount > 0 || Lanes[_turn].Requests.Build(static request => request.NeedsExtension, false).Contains(true);
+
+    private EnqueueLane[] Lanes => field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueLane(origin, maxBytes, answered))];
 
     private SessionCore<JobRequest> Operations => field ??= new(Fail);
 
+    private SessionCore<JobRequest> Controls => field ??= new(Fail);
+
     public void Add(JobRequest request, TimeSpan now)
     {
-        if (_bytes == 0)
-            _probeAt = null; // no earlier request is still waiting for space
         (request.StartedAt, request.Timeout) = (now, timeout);
-        _bytes += request.Bytes;
-        if (request.Operation is null ? request.Bytes > maxBytes || _bytes > Math.Max(maxBytes, 64 * BatchBytes) : Operations.WaitingCount >= 64 * JobLimits.BatchItems)
-            Answer(request, JobReply.Full);
+        if (request.IsJob)
+            Lanes[(int)request.Origin].Add(request);
+        else if (Operations.WaitingCount + Controls.WaitingCount >= 64 * JobLimits.BatchItems)
+            request.TryAnswer(JobReply.Full, answered);
         else
-            (request.Operation is null ? Jobs : Operations).Add(request);
+            (request.Control is null ? Operations : Controls).Add(request);
     }
 
     /// <summary>Returns the time at which the next request should be sent.</summary>
-    public TimeSpan NextSend(JobTableCore table) =>
-        Operations.WaitingCount > 0 ? TimeSpan.Zero
-        : Jobs.Next is not { } first ? TimeSpan.MaxValue
-        : _probeAt is { } probeAt && table.Bytes + table.BytesOf(first.Job) > maxBytes ? probeAt : TimeSpan.Zero;
+    public TimeSpan NextSend(JobTableCore table) => Operations.WaitingCount + Controls.WaitingCount > 0 ? TimeSpan.Zero : Lanes.Min(lane => lane.GetNextSend(table));
 
-    public void Take(JobTableCore table, TimeSpan now)
+    /// <summary>Starts a batch, and returns its size limit. A command has only one limit, so the origins take turns.</summary>
+    public long Take(JobTableCore table, TimeSpan now)
     {
-        // Send the first job even if the local replica shows too little space, because only the state machine can decide whether the job
-        // fits.
-        for (var (freeBytes, bytes) = (maxBytes - table.Bytes, 0); Jobs.BatchCount < JobLimits.BatchItems && bytes < BatchBytes && Jobs.Next is { } request; Jobs.TakeNext())
+        while (Operations is { BatchCount: < JobLimits.BatchItems, WaitingCount: > 0 })
+            Operations.TakeNext();
+        for (var i = 0; i < Lanes.Length; i++)
         {
-            (freeBytes, bytes) = (freeBytes - table.BytesOf(request.Job), bytes + request.Bytes);
-            if (freeBytes < 0 && (Jobs.BatchCount > 0 || now < _probeAt))
+            _turn = (_turn + 1) % Lanes.Length;
+
+            // Controls can enqueue jobs too, and must not use the reserve of handlers.
+            if (Lanes[_turn].Origin == JobOrigin.Publisher)
+                TakeControls();
+            if (Lanes[_turn].GetNextSend(table) <= now)
+                return Lanes[_turn].Take(table);
+            if (Controls.BatchCount > 0)
                 break;
         }
 
-        while (Operations is { BatchCount: < JobLimits.BatchItems, WaitingCount: > 0 })
-            Operations.TakeNext();
+        return maxBytes;
     }
 
-    public NewJob[] BuildJobs() => Jobs.Build(static request => request.Job, NoJob);
+    public NewJob[] BuildJobs() => Lanes[_turn].Requests.Build(static request => request.Job, NoJob);
 
     public Operation[] BuildOperations() => Operations.Build(static request => request.Operation ?? NoOperation, NoOperation);
+
+    public JobControl[] BuildControls() => Controls.Build(static request => request.Control ?? JobControl.Barrier, JobControl.Barrier);
+
+    public CommandExtension BuildExtension(Subscription[]? subscriptions) =>
+        new(Lanes[_turn].Origin, Lanes[_turn].Requests.Build(static request => request.Details, default), BuildControls(), subscriptions);
 
     /// <summary>
     /// Handles the results of the batch from the last <see cref="Take"/> call. <paramref name="results"/> is empty if the outcome is
@@ -74,36 +83,35 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
     /// </summary>
     public void OnResults(ReadOnlyMemory<int> results, TimeSpan now)
     {
-        var jobs = Jobs.BatchCount;
-        if (jobs > 0)
-            _probeAt = results.Span.Contains(JobReply.Full) ? now + ProbeInterval : null;
-        Jobs.Complete(OnResult);
-        Operations.Complete((request, i) => OnResult(request, jobs + i));
+        var (jobs, operations) = (Lanes[_turn].Requests.BatchCount, Operations.BatchCount);
+        Lanes[_turn].OnResults(GetResult, now);
+        Operations.Complete((request, i) => request.TryAnswer(GetResult(jobs + i), answered));
+        Controls.Complete((request, i) => request.TryAnswer(GetResult(jobs + operations + i), answered));
 
-        void OnResult(JobRequest request, int index)
-        {
-            if ((results.IsEmpty ? JobReply.Unknown : results.Span[index]) is not JobReply.Full and var result)
-                Answer(request, result);
-        }
+        int GetResult(int index) => results.IsEmpty ? JobReply.Unknown : results.Span[index];
     }
 
     /// <summary>Fails the calls whose deadline has passed, and returns the next deadline.</summary>
     public TimeSpan Expire(TimeSpan now, TimeSpan timeoutsStartAt = default)
     {
-        Jobs.Postpone(timeoutsStartAt);
-        Operations.Postpone(timeoutsStartAt);
-        return TimeMath.Min(Jobs.Expire(now), Operations.Expire(now));
+        var next = Min(ExpireRequests(Operations), ExpireRequests(Controls));
+        foreach (var lane in Lanes)
+            next = Min(next, ExpireRequests(lane.Requests));
+        return next;
+
+        TimeSpan ExpireRequests(SessionCore<JobRequest> requests)
+        {
+            requests.Postpone(timeoutsStartAt);
+            return requests.Expire(now);
+        }
     }
 
-    private void Fail(JobRequest request, OfflineOutcome outcome) => Answer(
-        request, outcome == OfflineOutcome.Unknown ? JobReply.Unknown : request.Operation is null && _probeAt is not null ? JobReply.Full : JobReply.NotSubmitted);
-
-    private void Answer(JobRequest request, int result)
+    private void TakeControls()
     {
-        if (request.IsAnswered)
-            return;
-        request.Result = result;
-        _bytes -= request.Bytes;
-        answered.Add(request);
+        for (var bytes = 0; bytes < BatchBytes && Controls is { BatchCount: < JobLimits.BatchItems, Next: { } request }; Controls.TakeNext())
+            bytes += request.Bytes;
     }
+
+    private void Fail(JobRequest request, OfflineOutcome outcome) =>
+        request.TryAnswer(outcome == OfflineOutcome.Unknown ? JobReply.Unknown : JobReply.NotSubmitted, answered);
 }

@@ -13,6 +13,8 @@ internal sealed record StoredJob(long Number, long DueAt, byte[] Body, JobHistor
     public static IComparer<StoredJob> ByDueTime { get; } =
         Comparer<StoredJob>.Create(static (one, other) => one.DueAt != other.DueAt ? one.DueAt.CompareTo(other.DueAt) : one.Number.CompareTo(other.Number));
 
+    public string? ReadId() => JobBody.TextOf(new JobBody(Body).Id);
+
     /// <summary>Returns the number of attempts that failed or were interrupted by a crash.</summary>
     public int CountAttempts() => History is null ? 0 : History.Failures + History.Crashes;
 
@@ -22,7 +24,7 @@ internal sealed record StoredJob(long Number, long DueAt, byte[] Body, JobHistor
 
 /// <summary>
 /// Counts the outcomes of a job's earlier attempts. <c>Declines</c> counts deliveries to workers that could not deserialize the job.
-/// <c>Error</c> is set only for a dead letter.
+/// At feature level 1, <c>Error</c> is set only for a dead letter.
 /// </summary>
 internal sealed record JobHistory(int Failures, int Crashes, int Declines, string Error)
 {

@@ -1,0 +1,129 @@
+using Mosaik.Jobs.Protocol;
+using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Networking;
+using Mosaik.Waiting;
+
+namespace Mosaik.Jobs.Driver;
+
+// Inspects and manages jobs without knowing their payload type. A null group selects all consumer groups, and the number 0 selects all jobs.
+internal sealed partial class JobDriver
+{
+    // All callers that wait for one id share an entry, so the ids in the queue bound the table.
+    private readonly SortedDictionary<string, Completion<JobStatus?>> _waiters = new(StringComparer.Ordinal);
+
+    /// <summary>Executes a control, after activating feature level 2 if necessary.</summary>
+    public ValueTask<int> ControlAsync(JobControl control, CancellationToken cancellationToken) => control.IsValid()
+        ? CallAsync(new Call(Context.Scheduler, cancellationToken) { Control = control }, cancellationToken)
+        : throw new InvalidDataException($"The request {control.Verb} for the work queue \"{Name}\" is malformed or exceeds a limit, and was not sent.");
+
+    public JobPage GetJobs(JobState state, string? group, int limit, string? token)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThan((uint)state, (uint)JobState.Unknown, nameof(state));
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
+        var page = Read(table => JobQueries.GetPage(table, state, group, limit, token));
+        foreach (var job in page.Jobs)
+            job.QueueName = Name;
+        return page;
+    }
+
+    public async ValueTask<JobStatus?> GetStatusAsync(string id, CancellationToken cancellationToken)
+    {
+        CheckId(id);
+        while (true)
+        {
+            await ActivateAsync(cancellationToken).ConfigureAwait(false);
+            lock (Gate)
+            {
+                if (!_session.Table.IsUnloaded)
+                    return FindStatus(id);
+            }
+        }
+    }
+
+    public async ValueTask<JobStatus?> WaitAsync(string id, CancellationToken cancellationToken)
+    {
+        CheckId(id);
+        await ActivateAsync(cancellationToken).ConfigureAwait(false);
+        Completion<JobStatus?>? ended;
+        lock (Gate)
+        {
+            ThrowIfClosed();
+            if (!_waiters.TryGetValue(id, out ended))
+                _waiters.Add(id, ended = new(Context.Scheduler));
+            NotifyWaiters([id]);
+        }
+
+        return await ended.WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    public ValueTask<int> CancelAsync(string id, CancellationToken cancellationToken) => ControlAsync(new(ControlVerb.Cancel) { Id = CheckId(id) }, cancellationToken);
+
+    public ValueTask<int> RequeueAsync(JobState state, string? group, long number, CancellationToken cancellationToken) => state switch
+    {
+        JobState.DeadLetter => OperateOnDeadLettersAsync(Verb.Requeue, group, number, cancellationToken),
+        JobState.Delayed => ControlAsync(new(ControlVerb.RunNow) { Group = CheckGroup(group), Number = number }, cancellationToken),
+        _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Only dead letters and delayed jobs can be requeued."),
+    };
+
+    public ValueTask<int> RemoveAsync(JobState state, string? group, long number, CancellationToken cancellationToken) => state switch
+    {
+        JobState.DeadLetter => OperateOnDeadLettersAsync(Verb.Remove, group, number, cancellationToken),
+        JobState.Delayed or JobState.Waiting or JobState.Running =>
+            ControlAsync(new(ControlVerb.Remove) { State = state, Group = CheckGroup(group), Number = number }, cancellationToken),
+        _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Jobs in this state have already left the queue. Their ids expire after DeduplicationWindow."),
+    };
+
+    public async ValueTask SetPausedAsync(bool isPaused, string? group, CancellationToken cancellationToken)
+    {
+        var control = new JobControl(isPaused ? ControlVerb.Pause : ControlVerb.Resume) { Group = CheckGroup(group) };
+        if (await ControlAsync(control, cancellationToken).ConfigureAwait(false) == JobReply.Ignored)
+            throw new InvalidOperationException($"The work queue \"{Name}\" has no consumer group \"{group}\".");
+    }
+
+    public async ValueTask SetConcurrencyLimitAsync(int? limit, CancellationToken cancellationToken)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit ?? 1, nameof(limit));
+        await ControlAsync(new(ControlVerb.LimitConcurrency) { Number = limit ?? 0 }, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Offers a batch from an outbox, and returns the source's receipt as of that command or a later command.</summary>
+    public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, CancellationToken cancellationToken)
+    {
+        var bytes = Read(static table => Math.Max(1L, table.Groups.Count)) * batch.Jobs.Sum(static job => JobLimits.Overhead + job.Job.Length);
+        await Group.Quota.AdmitAsync(bytes, new JobControl(ControlVerb.Forward) { Batch = batch }, control => ControlAsync(control, cancellationToken)).ConfigureAwait(false);
+        return Read(table => table.Receipts.Find(batch.Source));
+    }
+
+    private static string CheckId(string id) => JobOptions.CheckText(id, nameof(id)) ?? throw new ArgumentNullException(nameof(id));
+
+    // The empty name selects the placeholder group, which has the jobs that were enqueued before any consumer group existed.
+    private static string? CheckGroup(string? consumerGroup)
+    {
+        if (!string.IsNullOrEmpty(consumerGroup))
+            OptionCheck.Name(consumerGroup, nameof(consumerGroup));
+        return consumerGroup;
+    }
+
+    // An operation of level 1 would read the empty name as all groups, but the placeholder group has no dead letters.
+    private ValueTask<int> OperateOnDeadLettersAsync(Verb verb, string? group, long number, CancellationToken cancellationToken) =>
+        group is "" ? new(0) : OperateAsync(new Operation(verb, CheckGroup(group) ?? "", number, ""), cancellationToken);
+
+    private JobStatus? FindStatus(string id)
+    {
+        var status = JobQueries.FindStatus(_session.Table, id);
+        status?.QueueName = Name;
+        return status;
+    }
+
+    /// <summary>Completes the waits for those of the ids whose job has ended. Runs under the lock.</summary>
+    private void NotifyWaiters(List<string> ids)
+    {
+        if (_waiters.Count == 0 || _session.Table.IsUnloaded)
+            return;
+        foreach (var id in ids)
+        {
+            if (_waiters.ContainsKey(id) && FindStatus(id) is var status and (null or { State: >= JobState.DeadLetter }) && _waiters.Remove(id, out var ended))
+                ended.TrySetResult(status);
+        }
+    }
+}

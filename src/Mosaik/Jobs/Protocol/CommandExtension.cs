@@ -1,0 +1,34 @@
+using System.Runtime.InteropServices;
+
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>The fields that feature level 2 adds to a command (docs/protocol/jobs.md#feature-level-2).</summary>
+/// <param name="Origin">The origin of all jobs of the command.</param>
+/// <param name="Details">One item for each job of the command.</param>
+/// <param name="Controls">The administrative requests.</param>
+/// <param name="Subscriptions">The subscriptions of the sender's workers, or null if they are unchanged.</param>
+internal sealed record CommandExtension(JobOrigin Origin, JobDetails[] Details, JobControl[] Controls, Subscription[]? Subscriptions)
+{
+    /// <summary>The prefix of commands and snapshot chunks of level 2. Level 1 rejects the prefix, which is not a canonical integer.</summary>
+    public static ReadOnlySpan<byte> Marker => [0x80, 0x00];
+
+    public bool IsValid(int jobCount) => Origin <= JobOrigin.OwnHandler
+        && Details.Length == jobCount && Array.TrueForAll(Details, static details => details.IsValid())
+        && Controls.Length <= JobLimits.BatchItems && Array.TrueForAll(Controls, static control => control.IsValid())
+        && (Subscriptions is null || (Subscriptions.Length <= JobLimits.Groups && Array.TrueForAll(Subscriptions, static item => item.IsValid())));
+}
+
+/// <summary>How a new job is deduplicated and routed. A job without a type goes to every consumer group.</summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct JobDetails(JobConflict IfExists, string? Type)
+{
+    public bool IsValid() => IfExists is >= JobConflict.Ignore and <= JobConflict.ReplaceIfFinished && Type is null or { Length: <= JobLimits.TextLength };
+}
+
+/// <summary>The code that enqueues a job. Each origin may fill the queue further than the previous origin.</summary>
+internal enum JobOrigin : byte
+{
+    Publisher,
+    HandlerOfOtherQueue,
+    OwnHandler,
+}

@@ -1,0 +1,55 @@
+namespace Mosaik.Jobs.Protocol.Outbox;
+
+/// <summary>The part of a queue's state that remembers the last batch from each outbox (docs/protocol/outbox.md).</summary>
+internal sealed class OutboxReceipts
+{
+    private readonly SortedDictionary<UInt128, OutboxReceipt> _receipts = [];
+
+    /// <summary>The size of the receipts, which counts against the queue's limit.</summary>
+    public long Bytes { get; private set; }
+
+    public OutboxReceipt? Find(UInt128 source) => _receipts.GetValueOrDefault(source);
+
+    /// <summary>Enqueues the jobs of a batch until one does not fit, unless the queue has accepted another batch in its place.</summary>
+    public void Accept(OutboxBatch batch, Func<OutboxJob, bool> tryEnqueue)
+    {
+        if ((Find(batch.Source)?.Token ?? 0) != batch.Expected)
+            return;
+        UInt128[] accepted = [.. batch.Jobs.TakeWhile(tryEnqueue).Select(static job => job.Id)];
+        if (accepted.Length > 0)
+            Add(new OutboxReceipt(batch.Source, batch.Expected, batch.Token, accepted));
+    }
+
+    /// <summary>Stores a receipt, and replaces the previous receipt of the same source.</summary>
+    public void Add(OutboxReceipt receipt)
+    {
+        Bytes += CountBytes(receipt) - CountBytes(Find(receipt.Source));
+        _receipts[receipt.Source] = receipt;
+    }
+
+    public OutboxReceipt[] ToArray() => [.. _receipts.Values];
+
+    private static long CountBytes(OutboxReceipt? receipt) => receipt is null ? 0 : JobLimits.Overhead + (16L * receipt.Ids.Length);
+}
+
+/// <summary>Jobs that a forwarder has read from an outbox.</summary>
+/// <param name="Source">The random id of the outbox.</param>
+/// <param name="Expected">The token of the last batch that the outbox has deleted, or 0 before the first batch.</param>
+/// <param name="Token">The random id of this batch, which is never 0.</param>
+/// <param name="Jobs">The jobs, oldest first.</param>
+internal sealed record OutboxBatch(UInt128 Source, ulong Expected, ulong Token, OutboxJob[] Jobs)
+{
+    public const int MaxJobs = 256;
+
+    /// <summary>The maximum size of a batch that has more than one job.</summary>
+    public const int MaxBytes = 256 * 1024;
+}
+
+/// <summary>A job in a batch.</summary>
+/// <param name="Id">The random id of the job's row in the outbox.</param>
+/// <param name="Job">The encoded job.</param>
+/// <param name="WaitedMs">The time that the job has spent in the outbox, which is subtracted from its delay.</param>
+internal readonly record struct OutboxJob(UInt128 Id, byte[] Job, long WaitedMs);
+
+/// <summary>Records that a queue has enqueued the rows <c>Ids</c> in the batch <c>Token</c>, which followed the batch <c>Previous</c>.</summary>
+internal sealed record OutboxReceipt(UInt128 Source, ulong Previous, ulong Token, UInt128[] Ids);

@@ -1,0 +1,34 @@
+namespace Mosaik.Jobs.Protocol;
+
+/// <summary>The settings that a worker requests for its consumer group.</summary>
+/// <param name="Group">The consumer group.</param>
+/// <param name="Types">The job types that the group receives. An empty list selects all types.</param>
+/// <param name="MaxBytes">The quota of the group, or 0 for none.</param>
+/// <param name="RetentionMs">How long dead letters are kept, or 0 to keep them indefinitely.</param>
+internal sealed record Subscription(string Group, string[] Types, long MaxBytes, long RetentionMs)
+{
+    public static Subscription Unrestricted { get; } = new("", [], 0, 0);
+
+    public static IEqualityComparer<Subscription> ByValue { get; } = EqualityComparer<Subscription>.Create(static (one, other) =>
+        (one?.Group, one?.MaxBytes, one?.RetentionMs) == (other?.Group, other?.MaxBytes, other?.RetentionMs) && (one?.Types).AsSpan().SequenceEqual(other?.Types));
+
+    public bool IsValid() => Group.Length <= JobLimits.NameLength && MaxBytes >= 0 && RetentionMs is >= 0 and <= JobLimits.DelayMs
+        && Types.Length <= JobLimits.Types && Array.TrueForAll(Types, static type => type.Length <= JobLimits.TextLength);
+
+    public bool Includes(string? type) => type is null || Types is [] || Array.IndexOf(Types, type) >= 0;
+
+    /// <summary>Combines the settings of two workers, and takes from each setting the value that keeps more jobs.</summary>
+    public Subscription Merge(Subscription other) => new(
+        Group,
+        Types is not [] && other.Types is not [] && Types.Union(other.Types, StringComparer.Ordinal).ToArray() is { Length: <= JobLimits.Types } types ? types : [],
+        MergeLimits(MaxBytes, other.MaxBytes),
+        MergeLimits(RetentionMs, other.RetentionMs));
+
+    private static long MergeLimits(long one, long other) => one == 0 || other == 0 ? 0 : Math.Max(one, other);
+}
+
+/// <summary>The state that feature level 2 adds to a consumer group.</summary>
+/// <param name="Subscription">The merged subscriptions of the group's workers. They remain in effect while the group has no worker.</param>
+/// <param name="KeepsTypesUntil">The time until which the types of a departed worker remain subscribed, or null.</param>
+/// <param name="IsPaused">Whether the assignment of jobs is suspended.</param>
+internal sealed record GroupPolicy(Subscription Subscription, long? KeepsTypesUntil, bool IsPaused);

@@ -1,0 +1,91 @@
+using Mosaik.Groups;
+using Mosaik.Jobs;
+
+namespace Mosaik.Tests.Jobs;
+
+// How bytes, slots and leases are counted. Apart from the retention time, these rules must hold at feature level 1.
+public sealed partial class WorkQueueTests
+{
+    [Fact]
+    public void A_full_queue_drains_although_its_handlers_enqueue_behind_a_waiting_publisher() => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1, new() { MaxBytes = 4096 }))[0];
+        var published = Task.WhenAll(Enumerable.Range(0, 100).Select(_ => queue.EnqueueAsync("order").AsTask()));
+        await PassAsync(1);
+        var seen = Collect(queue, new() { Concurrency = 32 }, (job, stop) => job.Value == "order" ? queue.EnqueueAsync("email", null, stop).AsTask() : Task.CompletedTask);
+        await published;
+        await PassAsync(1);
+
+        Assert.Equal(200, seen.Count);
+        AssertLevel(1, queue);
+    });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Errors_take_at_most_a_quarter_of_the_queue_and_dead_letters_can_expire(bool expires) => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3, new() { MaxBytes = 128 * 1024 });
+        await Task.WhenAll(Enumerable.Range(0, 300).Select(_ => queues[0].EnqueueAsync("job").AsTask()));
+        var bytes = queues[0].GetStatistics().Bytes;
+        var options = new WorkerOptions { Concurrency = 32, DeadLetterRetention = expires ? TimeSpan.FromSeconds(20) : null };
+        queues.ForEach(queue => Collect(queue, options, static (job, _) => job.FailAsync(new string('e', 1000)).AsTask()));
+        await PassAsync(19);
+
+        Assert.InRange(queues[0].GetStatistics().Bytes - bytes, 16 * 1024, 32 * 1024);
+        Assert.Contains(queues[0].GetDeadLetters(), static letter => letter.Error.Length == 1000);
+        await PassAsync(3);
+        Assert.Equal(expires ? 0 : 300, queues[0].GetDeadLetters(limit: 1000).Count);
+        AssertLevel(expires ? 2 : 1, queues[0]);
+    });
+
+    [Fact]
+    public void A_handler_that_continues_after_completing_does_not_hold_up_other_jobs() => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3);
+        await Task.WhenAll(Enumerable.Range(0, 10).Select(i => queues[0].EnqueueAsync($"{i}", new() { Key = "key" }).AsTask()));
+        Collect(queues[0], handler: static (job, stop) => Task.WhenAll(job.CompleteAsync().AsTask(), EndlessAsync(job, stop)));
+        await PassAsync(1);
+        var seen = Collect(queues[1]);
+        await PassAsync(1);
+
+        Assert.Equal("123456789", string.Concat(seen.Select(static job => job.Value)));
+    });
+
+    [Fact]
+    public void A_leader_with_a_long_lease_expires_a_short_lease_on_time() => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1, new() { Lease = TimeSpan.FromHours(1) }))[0];
+        var node = await _world.StartAsync("jobs", new() { Replicas = 1 });
+        var learner = node.Jobs.WorkQueue<string>("jobs", new() { Role = GroupRole.Learner });
+        var first = Collect(learner, handler: EndlessAsync);
+        await learner.EnqueueAsync("job");
+        await PassAsync(1);
+        _world.Isolate(node);
+        var second = Collect(queue);
+        await PassAsync(12);
+
+        Assert.Equal((1, 1), (first.Count, second.Count));
+    });
+
+    [Fact]
+    public void Idle_workers_write_once_a_minute_and_a_crashed_idle_worker_delays_no_job() => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3);
+        var leader = queues.FindIndex(static queue => queue.When.IsLeader().IsMet);
+        var seen = Collect(queues[(leader + 1) % 3]);
+        Collect(queues[(leader + 2) % 3]);
+        await PassAsync(20);
+        var before = CountCommands();
+        await PassAsync(120);
+        Assert.Equal(4UL, CountCommands() - before);
+
+        _world.Isolate(_nodes[(leader + 2) % 3]);
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => queues[leader].EnqueueAsync("job").AsTask()));
+        await PassAsync(0.2);
+        Assert.Equal(4, seen.Count);
+        AssertLevel(1, queues[leader]);
+
+        ulong CountCommands() => queues[leader].Driver.Read(static table => table.Sessions.CreateCommandNumber(0, 0).After);
+    });
+}
