@@ -82,6 +82,13 @@ public sealed partial class MosaikRateLimits
     {
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(name);
+        if (name.Length == 0 && factory is not null && _batcher.Context.Policy.IsStrict)
+        {
+            throw new ArgumentException(
+                "A shared rate limit must have a name, because unnamed policies with equal options share their permits. "
+                + "Pass one, as in GetFixedWindowLimiter(context, key, factory, name: \"login\").", nameof(name));
+        }
+
         var limit = rule.Limit;
 
         // Hash the UTF-16 code units, so that a malformed string is also a valid key.

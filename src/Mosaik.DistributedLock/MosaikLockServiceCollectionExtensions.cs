@@ -6,6 +6,7 @@ using Microsoft.Extensions.Options;
 using Mosaik.DistributedLock;
 using Mosaik.Hosting;
 using Mosaik.Hosting.Driver;
+using Mosaik.Hosting.Driver.Presets;
 using Mosaik.Hosting.Settings;
 
 // Applications that register services already import this namespace.
@@ -38,6 +39,7 @@ public static class MosaikLockServiceCollectionExtensions
             options.Shared = node.Section(options.NodeKey is { } key ? $"Networks:{key}:Locks" : "Locks").Bind(options.Shared);
             return new MosaikLockProvider(provider.RequireNode("AddMosaikLocks()", options.NodeKey), options, provider.GetService<ILogger<MosaikLockProvider>>());
         });
+        services.AddSingleton(static provider => new GroupInUse(provider.GetRequiredService<IOptions<MosaikLockOptions>>().Value.NodeKey));
         services.AddSingleton<IDistributedLockProvider>(static provider => provider.GetRequiredService<MosaikLockProvider>());
 
         // Keep existing registrations, because the application may use another backend for semaphores and reader-writer locks.

@@ -111,7 +111,7 @@ public sealed partial class MosaikBuilder
         where T : ReplicationOptions
     {
         var options = section.Bind(defaults with { Safety = starter.DefaultSafety }, additionalKey, "Format");
-        return options.IsStored == true && starter.Options is { DataDirectory: null }
+        return options.IsStored == true && starter.Options is { DataDirectory: null } && !starter.Services.IsDesignTime
             ? throw section.Invalid(section.Text("Stored") is null ? "IsStored" : "Stored", $"is true, so {RootSection}:DataDirectory must be set")
             : options;
     }

@@ -27,6 +27,8 @@ public sealed partial class MosaikBuilder
     /// <summary>The application's service collection.</summary>
     public IServiceCollection Services { get; }
 
+    internal NodeRegistration Registration => _registration;
+
     /// <summary>
     /// Sets the default serialization format for the application's collections, caches, streams, broadcasts and groups. To use JSON with
     /// default serializer options, you can set <c>Mosaik:Format</c> in the configuration instead.

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Options;
 using Mosaik.Groups;
+using Mosaik.Hosting.Driver.Presets;
 using Mosaik.Orleans;
 using Mosaik.Orleans.Driver;
 using Orleans.Messaging;
@@ -48,6 +50,8 @@ public static class MosaikClusteringExtensions
     {
         if (configure is not null)
             services.Configure(configure);
+        if (role == GroupRole.Voter)
+            services.AddSingleton(static provider => new GroupInUse(provider.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value.NodeKey));
         services.TryAddSingleton(provider => MembershipGroup.Create(provider, role));
         return services;
     }

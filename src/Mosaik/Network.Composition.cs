@@ -28,6 +28,7 @@ using Mosaik.Protocols;
 using Mosaik.Protocols.Driver;
 using Mosaik.Services.Driver;
 using Mosaik.Streams.Driver;
+using Mosaik.Waiting;
 
 namespace Mosaik;
 
@@ -180,6 +181,7 @@ public sealed partial class Network
         var context = new StreamContext(Discovery, LoggerOf("Streams"))
         {
             Options = _options.Streams,
+            RejectsUnsafeTickets = _options.Policy.IsStrict,
             DefaultFormat = _options.Format,
             Metrics = new StreamMetrics(MosaikDiagnostics.MeterOf(_options.MeterFactory), NetworkId),
             Failure = () => Local.Failure,
@@ -207,7 +209,8 @@ public sealed partial class Network
             Budget = new NodeBudget(
                 QuotaSetting.Parse(_options.MemoryQuota),
                 _data is null ? null : QuotaSetting.Parse(_options.DiskQuota),
-                _options.Resources ?? (_options.TimeProvider == TimeProvider.System && _options.Disk.Disk is null ? new SystemProbe() : null)),
+                _options.Resources ?? (_options.Scheduler is not IContinuationScheduler && _options.Disk.Disk is null ? new SystemProbe() : null)),
+            Policy = _options.Policy,
             Zone = _options.Zone,
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
             SharedName = _options.SharesStatus ? Local.Name : null,

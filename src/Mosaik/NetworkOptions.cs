@@ -5,6 +5,7 @@ using System.Net;
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Groups;
+using Mosaik.Groups.Driver;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Quotas.Driver;
 using Mosaik.Groups.Quotas.Protocol;
@@ -285,6 +286,9 @@ public sealed record NetworkOptions
 
     /// <summary>The display name if <see cref="Name"/> is not set. Null uses the host name.</summary>
     internal string? DefaultName { get; init; }
+
+    /// <inheritdoc cref="NodePolicy"/>
+    internal NodePolicy Policy { get; init; } = new();
 
     /// <summary>Resolves host names. Tests replace it.</summary>
     internal Func<string, CancellationToken, Task<IPAddress[]>> HostLookup { get; init; } = Dns.GetHostAddressesAsync;

@@ -209,7 +209,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         var network = provider.RequireNode(nameof(MosaikDataProtectionExtensions.PersistKeysToMosaik));
         var starter = provider.GetRequiredKeyedService<NodeStarter>(MosaikBuilder.RootSection);
         var options = MosaikBuilder.OptionsOf(starter, name, configure);
-        if (starter.Options?.DataDirectory is null && options.IsStored != false)
+        if (starter.Options?.DataDirectory is null && options.IsStored != false && !provider.IsDesignTime)
         {
             throw starter.Section.Invalid("DataDirectory", "is missing. Data Protection keys must be persisted, or a restart of all servers signs out "
                 + $"all users. Set a data directory or, if that is acceptable, set Mosaik:Collections:{name}:Stored to false");
@@ -221,7 +221,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
                 + $"cookies. Set a network key, set Mosaik:Collections:{name}:Secret, or call ProtectKeysWithCertificate");
         }
 
-        var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard });
+        var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard, AllowsEarlyReads = true });
         _timeout = options.WriteTimeout;
         _watching = TaskScheduler.Default.StartApplicationCode(() => WatchAsync(map));
         return map;

@@ -64,6 +64,8 @@ internal static partial class OptionVariables
         // Insert the new arguments directly after the command name. If they were appended after an option whose value is missing, the
         // parser would treat a secret as that option's value and print the secret in its error message.
         var start = path.Aggregate(0, (at, word) => Array.IndexOf(args, word, at) + 1);
+        if (DevelopmentNodes.GetArguments(parsed, ".") is [_, ..] development)
+            parsed = parse(args = [.. args[..start], .. development, .. args[start..]]);
         var isBootstrap = path is [BootstrapCommand.Name];
         if (isBootstrap)
             RejectUnknown(variables);

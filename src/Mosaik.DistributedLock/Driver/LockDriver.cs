@@ -83,6 +83,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
         lock (Gate)
         {
             _session.Now = Context.Now;
+            _session.SetSoleMember(IsSoleMember);
             _session.Advance();
             NotifyCallers(LossReason.LeaseExpired);
             return _session.LossDeadline;

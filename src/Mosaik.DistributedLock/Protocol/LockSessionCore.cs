@@ -53,6 +53,9 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         return claim;
     }
 
+    /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
+    public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? self : null;
+
     /// <summary>Releases the claim's lock, or withdraws its request.</summary>
     public void Close(Claim claim)
     {

@@ -1,8 +1,10 @@
+using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
+using Mosaik.Hosting.Driver.Presets;
 
 namespace Mosaik.Hosting.Driver;
 
@@ -13,6 +15,11 @@ internal static class HostServices
     {
         /// <summary>The clock for delays and timeouts.</summary>
         public TimeProvider Clock => provider.GetService<TimeProvider>() ?? TimeProvider.System;
+
+        public bool IsDevelopment => provider.GetService<IHostEnvironment>()?.IsDevelopment() == true;
+
+        /// <summary>Whether a build tool runs the host. The node is then empty and is discarded afterwards, so no background work may start.</summary>
+        public bool IsDesignTime => DesignTime.IsTool(provider.GetService<EntryAssembly>()?.Name ?? Assembly.GetEntryAssembly()?.GetName().Name);
 
         public ILogger Logger => provider.GetService<ILoggerFactory>()?.CreateLogger("Mosaik.Hosting") ?? NullLogger.Instance;
 
@@ -29,6 +36,9 @@ internal static class HostServices
                 : $"The NodeKey of {method} does not match a registered node. Call services.AddKeyedMosaik(\"{key}\").");
     }
 }
+
+/// <summary>Overrides the name of the process's entry assembly, for tests.</summary>
+internal sealed record EntryAssembly(string Name);
 
 /// <summary>Resolves a service when the host starts, so that the service joins the network before its first use.</summary>
 internal sealed class EagerActivator<TService>(IServiceProvider provider, object? key = null) : IHostedService

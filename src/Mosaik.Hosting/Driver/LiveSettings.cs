@@ -25,7 +25,7 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
     public Map<string, string> Open(NodeStarter starter)
     {
         var options = MosaikBuilder.OptionsOf(starter, name, configure);
-        var map = starter.Network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard });
+        var map = starter.Network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard, AllowsEarlyReads = true });
         lock (_lock)
             (_map, _hasCaughtUp) = (map, !options.AffectsReadiness);
         return map;

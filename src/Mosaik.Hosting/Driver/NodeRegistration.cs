@@ -22,6 +22,9 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
 
     public string? Network => network;
 
+    /// <summary>Whether <c>AddMosaikCluster</c> was called. Any module may call that method, so the value is final only when the host is built.</summary>
+    public bool IsCluster { get; set; }
+
     /// <summary>The name of the liveness check, and the prefix of the readiness check's name.</summary>
     public string HealthName => key is null ? "mosaik" : $"mosaik-{key}";
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Hosting.Driver.Presets;
 
 namespace Mosaik.Hosting.Driver;
 
@@ -19,6 +20,8 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
         foreach (var component in registration.Components)
             component.Open(provider);
         Starter.WarnOfUnusedCollections();
+        if (Starter is { Development: { } development, Options: { } options })
+            await development.OnOpenedAsync(Starter.Network, options, cancellationToken).ConfigureAwait(false);
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -26,6 +29,7 @@ internal sealed class NodeService(IServiceProvider provider, NodeRegistration re
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         var network = await Starter.StartAsync().ConfigureAwait(false);
+        using var reminder = registration.IsCluster && !provider.IsDevelopment ? network.Local.Findings.Register(() => ClusterPreset.FindMissingClusterId(network)) : null;
         try
         {
             await network.Completion.WaitAsync(stoppingToken).ConfigureAwait(false);

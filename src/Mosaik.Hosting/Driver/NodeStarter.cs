@@ -6,6 +6,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Mosaik.Groups;
+using Mosaik.Hosting.Driver.Presets;
 using Mosaik.Hosting.Settings;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -31,6 +32,9 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
 
     /// <summary>The options that the node was started with, or null before the start.</summary>
     public NetworkOptions? Options { get; private set; }
+
+    /// <summary>The Development defaults of <c>AddMosaikCluster</c>, or null if they do not apply.</summary>
+    public DevelopmentNode? Development { get; private set; }
 
     /// <summary>The default safety mode for collections and groups.</summary>
     public Safety DefaultSafety => Network.Groups.DefaultSafety;
@@ -71,6 +75,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             return;
         _cancelStart.Cancel(); // the host may stop while the node is still starting
         await ((Task)start).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // callers of StartAsync observe the error
+        using var development = Development;
         if (!start.IsCompletedSuccessfully)
             return;
         var network = await start.ConfigureAwait(false);
@@ -117,7 +122,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             Key = settings.Key,
             PreviousKey = settings.PreviousKey,
             Replicas = settings.Replicas,
-            Format = registration.Format ?? settings.Format ?? DatumFormat.Postcard,
+            Format = registration.Format ?? settings.Format ?? (registration.IsCluster ? DatumFormat.Json() : DatumFormat.Postcard),
             Zone = settings.Zone,
             ClusterId = settings.ClusterId,
             MemoryQuota = settings.MemoryQuota,
@@ -144,10 +149,21 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
-        Options = registration.Configure(options);
-        if (AcceptsUnknownPeers(Options))
+        Options = ApplyPresets(name, registration.Configure(options));
+        if (AcceptsUnknownPeers(Options) && !settings.Allow.HasFlag(Allowances.OpenNetwork))
             HostingLog.NoNetworkKey(provider.Logger, registration.Section);
         return await Network.StartAsync(name, Options, _cancelStart.Token).ConfigureAwait(false);
+    }
+
+    private NetworkOptions ApplyPresets(string network, NetworkOptions options)
+    {
+        if (provider.IsDesignTime)
+            return DesignTime.Isolate(options);
+        if (!registration.IsCluster)
+            return options;
+        options.Validate();
+        Development = provider.IsDevelopment ? new DevelopmentNode(provider, network) : null;
+        return ClusterPreset.Apply(Development?.AddDefaults(options) ?? options, Settings.Allow, provider, registration);
     }
 
     /// <summary>Whether other hosts can reach a node and join without a network key.</summary>

@@ -16,10 +16,12 @@ internal sealed record NodeSettings
         "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
         "ClusterId", "MemoryQuota", "DiskQuota",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
-        "Groups", "Collections", "Locks", "Networks",
+        "Groups", "Collections", "Locks", "Networks", "Allow",
     ];
 
     public string? Network { get; init; }
+
+    public Allowances Allow { get; init; }
 
     /// <summary>The node's display name, or null to use the host name.</summary>
     public string? Name { get; init; }
@@ -101,6 +103,7 @@ internal sealed record NodeSettings
         return new NodeSettings
         {
             Network = section.Value<string?>(nameof(Network), SettingText.Read, null),
+            Allow = section.List(nameof(Allow), ReadAllowance).Aggregate(Allowances.None, static (all, next) => all | next),
             Name = section.Value<string?>(nameof(Name), ReadName, null),
             Secret = section.Value(nameof(Secret), static text => SecretKey.FromText(text), null),
             Key = section.Value<string?>(nameof(Key), NetworkKey.Read, null),
@@ -136,6 +139,10 @@ internal sealed record NodeSettings
         "BBR" => Quic.CongestionControl.Bbr,
         _ => throw new FormatException("the value must be Cubic or Bbr"),
     };
+
+    private static Allowances ReadAllowance(string text) => text.All(char.IsAsciiLetter) && Enum.TryParse<Allowances>(text, ignoreCase: true, out var allowance)
+        ? allowance
+        : throw new FormatException($"each item must be one of {string.Join(", ", Enum.GetNames<Allowances>()[1..])}");
 
     private static string ReadName(string text) => SettingText.Read(text) is var name && RecentNames.IsValidName(name)
         ? name

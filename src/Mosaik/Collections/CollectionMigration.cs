@@ -114,6 +114,7 @@ public sealed class CollectionMigration
                 return (configure?.Invoke(options) ?? options) with
                 {
                     AffectsReadiness = false,
+                    AllowsEarlyReads = true,
                     AllowEmptyStart = false, // the migration must not copy from a newly created, empty source
                     ConflictFix = SourceFix,
                 };

@@ -99,6 +99,9 @@ public sealed record CollectionOptions : ReplicationOptions
     /// <summary>The options for the <see cref="Migration"/>'s source collection, from the .NET host's configuration.</summary>
     internal CollectionOptions? SourceSettings { get; init; }
 
+    /// <summary>Whether an integration reads the data from the local disk before the collection is online, regardless of the node's policy.</summary>
+    internal bool AllowsEarlyReads { get; init; }
+
     /// <summary>Lets the simulation observe all changes that this member applies.</summary>
     internal Protocol.Merging.IHistoryObserver? Observer { get; init; }
 

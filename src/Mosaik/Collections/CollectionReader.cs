@@ -179,6 +179,8 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
     private protected async IAsyncEnumerable<(CollectionState? Before, CollectionState After)> WatchStatesAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
+        if (Instance.IsLoading)
+            await When.Online().WaitAsync(cancellationToken).ConfigureAwait(false);
         CollectionState? before = null;
         while (true)
         {

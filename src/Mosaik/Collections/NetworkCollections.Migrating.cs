@@ -38,7 +38,14 @@ public sealed partial class NetworkCollections
             var name = StoreId.From($"{store.Name ?? $"{store:S}"}.migration-{Convert.ToHexStringLower(((UniqueId)baseId).Derive((UniqueId)sourceId).AsSpan()[..4])}");
 
             // A backup of the target does not include the record, so a restore has to bootstrap it.
-            var recordOptions = new CollectionOptions(options) { Format = DatumFormat.Postcard, AffectsReadiness = false, AllowEmptyStart = false, AllowBootstrap = true };
+            var recordOptions = new CollectionOptions(options)
+            {
+                Format = DatumFormat.Postcard,
+                AffectsReadiness = false,
+                AllowEmptyStart = false,
+                AllowBootstrap = true,
+                AllowsEarlyReads = true,
+            };
             return new MigrationHandles(source, isWriter ? Register<string>(name, recordOptions) : RegisterReader<string>(name, recordOptions));
         }
         catch

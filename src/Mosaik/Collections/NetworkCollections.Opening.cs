@@ -1,3 +1,4 @@
+using Mosaik.Codecs.Decoding;
 using Mosaik.Codecs.Protocol;
 using Mosaik.Collections.Protocol;
 using Mosaik.Collections.Protocol.Migrating;
@@ -222,7 +223,7 @@ public sealed partial class NetworkCollections
     private ValueCodec<T> ValuesOf<T>(StoreId store, DatumFormat? format)
     {
         var values = ValueCodec.Create<T>(format ?? _context.DefaultFormat, store);
-        values.Cache = Decoded;
+        values.Cache = _context.Policy.CopiesMutableValues && !Immutability.IsImmutable(typeof(T)) ? null : Decoded;
         return values;
     }
 

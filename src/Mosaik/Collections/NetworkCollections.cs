@@ -105,6 +105,7 @@ public sealed partial class NetworkCollections
             {
                 Values = values,
                 CreateCore = createCore,
+                RejectsEarlyReads = _context.Policy.RejectsEarlyReads && !options.AllowsEarlyReads,
                 Table = new(() => new([.. names.Select((name, i) => (kind.Roles[i], name, i < keys.Length ? keys[i].Converter : values?.Converter))])),
                 Gate = migrationHandles is null ? null : new MigrationGate(store, _context),
                 Metrics = new CollectionMetrics(_context.Meter, _logger, _context.NetworkId, id, kind.Name, store.Name),

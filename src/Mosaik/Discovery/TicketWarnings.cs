@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
+using Mosaik.Networking;
 
 namespace Mosaik.Discovery;
 
@@ -26,6 +27,13 @@ internal static partial class TicketWarnings
         }
 
         return validators;
+    }
+
+    /// <summary>Throws if a validator has a warning.</summary>
+    public static void RejectUnsafe(this IReadOnlyList<ITicketValidator> validators)
+    {
+        if (validators.OfType<ITicketWarning>().FirstOrDefault(static validator => validator.Warning is not null) is { Warning: { } warning })
+            throw new MosaikConfigurationException("Tickets", $"contains an unsafe validator. {warning.TrimEnd('.')}");
     }
 
     [LoggerMessage(2310, LogLevel.Warning, "A ticket validator is unsafe. {Warning}")]

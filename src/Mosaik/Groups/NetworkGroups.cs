@@ -260,7 +260,7 @@ public sealed class NetworkGroups
         if (options.Consensus is { InheritedElectionTimeout: null } consensus)
             options = options with { Consensus = consensus with { InheritedElectionTimeout = options.ElectionTimeout ?? Context.Options.ElectionTimeout } };
         options.Validate();
-        options = ForThisNode(options);
+        options = ForThisNode(Context.Policy.PrepareGroup?.Invoke(options, machine is NoOp ? null : machine.StateSync) ?? options);
         OptionCheck.Require(options.Secret is null || !key.IsSecret, nameof(options.Secret), "must not be set for a group that has its own key");
         var givenKey = key;
         if (options.Secret is not null || options.Collection is not null)
@@ -292,6 +292,7 @@ public sealed class NetworkGroups
         var definition = new GroupDefinition(BaseIdWith(key, adapter.Format.WireName, options.Tickets), family, options.Safety, GroupFile.DescriptionOf(LabelOf(adapter, options)))
         {
             AllowsEmptyStart = options.AllowEmptyStart,
+            FamilyWithoutSecret = options is { Collection: not null, Secret: not null } ? GroupDefinition.FamilyOfCollection(givenKey) : default(UniqueId?),
         };
         lock (_lock)
         {
@@ -316,7 +317,7 @@ public sealed class NetworkGroups
     /// Applies the node's default safety mode if the options do not specify a mode. If the default mode uses a quorum, a state machine with
     /// the Observer preference joins as a learner.
     /// </summary>
-    private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.HasExplicitSafety.Value ? options : options with
+    private GroupOptions WithSafety(GroupOptions options, Func<LeadershipPreference> preference) => options.IsSafetySet ? options : options with
     {
         Safety = Context.DefaultSafety,
         Role = options.Role ?? (Context.DefaultSafety.VoterCount > 0 && preference().IsObserver ? GroupRole.Learner : null),

@@ -15,7 +15,7 @@ public record ReplicationOptions
     /// <see cref="NetworkOptions.Replicas"/> if that is set, and is <see cref="Safety.Available"/> otherwise.
     /// </summary>
     [AffectsGroupId]
-    public Safety Safety { get; init => (field, HasExplicitSafety) = (value, new(!HidesSafety || HasExplicitSafety.Value || value != field)); } = Safety.Available;
+    public Safety Safety { get; init; } = Safety.Unspecified;
 
     /// <summary>
     /// Whether this node may vote under <see cref="Safety.Majority(int)"/>. Null (the default) means <see cref="GroupRole.Voter"/>. Use
@@ -74,11 +74,11 @@ public record ReplicationOptions
     /// <summary>The safety mode, or null if the node's default applies.</summary>
     internal Safety? ExplicitSafety
     {
-        get => HasExplicitSafety.Value ? Safety : null;
-        init => (Safety, HasExplicitSafety) = (value ?? Safety.Available, new(value is not null));
+        get => IsSafetySet ? Safety : null;
+        init => Safety = value ?? Safety.Unspecified;
     }
 
-    internal Uncompared<bool> HasExplicitSafety { get; private init; }
+    internal bool IsSafetySet => !ReferenceEquals(Safety, Safety.Unspecified);
 
     /// <summary>
     /// The fix to suggest in the error message for a configuration conflict, in cases where <see cref="AllowEmptyStart"/> does not apply.
@@ -88,12 +88,6 @@ public record ReplicationOptions
 
     /// <summary>For tests and the simulation: the member neither sends nor reads .NET extensions, like a Rust node.</summary>
     internal bool IsPlain { get; init; }
-
-    /// <summary>
-    /// Whether a derived record hides <see cref="Safety"/> with a nullable property. The .NET configuration binder reads the hidden
-    /// property and assigns the same value back. That assignment must not be treated as an explicit setting.
-    /// </summary>
-    private protected virtual bool HidesSafety => false;
 
     /// <summary>Formats the main options for <see cref="ToString"/>, with the secret redacted.</summary>
     /// <param name="builder">Receives the text.</param>

@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
+using System.ComponentModel;
+using Mosaik.Groups.Driver.Definitions;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 
@@ -10,6 +12,7 @@ namespace Mosaik.Groups;
 /// from the mode that the group was bootstrapped with. The voter and member counts of <see cref="Majority(int)"/> can still be changed
 /// later.
 /// </summary>
+[TypeConverter(typeof(SafetyConverter))]
 public abstract record Safety
 {
     private static readonly byte[] DigestLabel = "mosaik.net/groups/safety/1"u8.ToArray();
@@ -24,6 +27,12 @@ public abstract record Safety
     /// be lost. This mode is compatible with Rust nodes.
     /// </summary>
     public static Safety Available { get; } = new AvailableProfile();
+
+    /// <summary>
+    /// The value of an option that was never set. The value equals <see cref="Available"/> but is another instance, so the option stays
+    /// unset when the .NET configuration binder reads the option and assigns the same value back.
+    /// </summary>
+    internal static Safety Unspecified { get; } = new AvailableProfile();
 
     /// <summary>The digest that is part of the group id; null for <see cref="Available"/>.</summary>
     internal abstract UniqueId? Digest { get; }

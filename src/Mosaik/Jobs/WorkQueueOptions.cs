@@ -53,8 +53,6 @@ public sealed record WorkQueueOptions : ReplicationOptions
     /// </summary>
     public new GroupRole Role { get => base.Role ?? GroupRole.Voter; init => base.Role = value == GroupRole.Voter ? null : value; }
 
-    private protected override bool HidesSafety => true;
-
     /// <summary>Validates the options.</summary>
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()

@@ -16,7 +16,7 @@ internal sealed partial class CacheDriver
     /// </summary>
     public byte[]? Find(ReadOnlySpan<byte> key)
     {
-        var now = _context.Now;
+        var now = _context.ApplicationNow;
         if (_core.Table.Find(key) is not { } entry || !entry.IsLiveAt(now) || _isClosed)
             return null;
         Metrics.Hit();
@@ -28,7 +28,7 @@ internal sealed partial class CacheDriver
         lock (_lock)
         {
             RequireOpen();
-            _core.Write(key, value, expiry, _context.Now);
+            _core.Write(key, value, expiry, _context.ApplicationNow);
             ProcessOutputs();
         }
 
@@ -41,7 +41,7 @@ internal sealed partial class CacheDriver
         lock (_lock)
         {
             RequireOpen();
-            _writes.Enqueue((_core.Write(key, value, expiry, _context.Now, isAwaited: true), delivered, value?.Length > _chunkBytes));
+            _writes.Enqueue((_core.Write(key, value, expiry, _context.ApplicationNow, isAwaited: true), delivered, value?.Length > _chunkBytes));
             ProcessOutputs();
         }
 
@@ -55,7 +55,7 @@ internal sealed partial class CacheDriver
         lock (_lock)
         {
             RequireOpen();
-            _writes.Enqueue((_core.RemoveByPrefix(prefix, _context.Now), delivered, false));
+            _writes.Enqueue((_core.RemoveByPrefix(prefix, _context.ApplicationNow), delivered, false));
             ProcessOutputs();
         }
 
@@ -65,7 +65,7 @@ internal sealed partial class CacheDriver
 
     /// <summary>Enumerates this node's unexpired values. Enumeration does not affect sliding expiration or eviction.</summary>
     public IEnumerable<CacheEntry> Entries(bool evenIfClosed = false) =>
-        _core.Table.Entries().Where(entry => (evenIfClosed || !_isClosed) && entry.IsLiveAt(_context.Now));
+        _core.Table.Entries().Where(entry => (evenIfClosed || !_isClosed) && entry.IsLiveAt(_context.ApplicationNow));
 
     /// <summary>Fetches a value from the other nodes. Returns null if no node has one.</summary>
     public async ValueTask<byte[]?> FetchAsync(byte[] key, CancellationToken cancellationToken)
@@ -117,7 +117,7 @@ internal sealed partial class CacheDriver
             var value = await factory().ConfigureAwait(false);
             lock (_lock)
             {
-                _core.OnComputed(lookup, value, expiry, _context.Now);
+                _core.OnComputed(lookup, value, expiry, _context.ApplicationNow);
                 ProcessOutputs();
             }
 
@@ -141,7 +141,7 @@ internal sealed partial class CacheDriver
         lock (_lock)
         {
             RequireOpen();
-            var now = _context.Now;
+            var now = _context.ApplicationNow;
             if (_core.Table.Find(key) is { } entry && entry.IsLiveAt(now))
             {
                 // The entry has arrived since the caller's lock-free read.
@@ -173,7 +173,7 @@ internal sealed partial class CacheDriver
     private byte[] RecordFetch(CacheEntry entry)
     {
         Metrics.Fetched();
-        return RecordRead(entry, _context.Now);
+        return RecordRead(entry, _context.ApplicationNow);
     }
 
     private byte[] RecordRead(CacheEntry entry, TimeSpan now)

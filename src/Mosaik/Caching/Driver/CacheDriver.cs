@@ -46,8 +46,8 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         _detector = streams.FailureDetector;
         var settings = options.ToSettings();
         MaxEntryBytes = settings.MaxEntryBytes;
-        _core = new CacheCore(context.Random.NextUInt64(), settings, context.TimeProvider.GetUtcNow().UtcTicks - context.Now.Ticks);
-        _core.Table.Limit(context.Budget.CacheLimit(0), context.Now);
+        _core = new CacheCore(context.Random.NextUInt64(), settings, context.TimeProvider.GetUtcNow().UtcTicks - context.ApplicationNow.Ticks);
+        _core.Table.Limit(context.Budget.CacheLimit(0), context.ApplicationNow);
         (_chunks, _chunkBytes, _displayName) = (new ChunkAssembler(_core.Id, MaxEntryBytes), settings.ChunkBytes, SettingText.Visible(name));
         (_sendSignal, _closedSignal) = (new Signal(context.Scheduler), new Signal(context.Scheduler, context.TimeProvider));
         (_loops, _logLimiter) = (new TaskSet(context.Scheduler), new LogLimiter(context.TimeProvider, TimeSpan.FromMinutes(1)));
@@ -185,7 +185,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
                 if (message.IsGap)
                     Disconnect(message.From);
                 else
-                    _core.Receive(message.From, message.Datum, _context.Now);
+                    _core.Receive(message.From, message.Datum, _context.ApplicationNow);
                 if (!_core.HasFoundAllMembers)
                     SyncWithCatalog();
                 ProcessOutputs();
@@ -230,7 +230,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         CacheMessage? message;
         lock (_lock)
         {
-            message = _isClosed ? null : _core.TakeMessage(_context.Now);
+            message = _isClosed ? null : _core.TakeMessage(_context.ApplicationNow);
             CompleteWrites();
             _isSenderAwake = message is not null;
         }
@@ -266,9 +266,9 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             lock (_lock)
             {
                 SyncWithCatalog();
-                _core.Table.Limit(_context.Budget.CacheLimit(accounted), _context.Now);
+                _core.Table.Limit(_context.Budget.CacheLimit(accounted), _context.ApplicationNow);
                 _context.Budget.Caches.Set(ref accounted, Bytes);
-                invalidated = _core.OnTick(_context.Now);
+                invalidated = _core.OnTick(_context.ApplicationNow);
                 members = _core.Members.Count();
                 ProcessOutputs();
             }
@@ -286,7 +286,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private void SyncWithCatalog()
     {
         var listed = _context.Discovery.Catalog.PeersOf(_broadcast.StreamId).Select(static p => p.Id).ToHashSet();
-        _core.Disconnect(node => !listed.Contains(node), hasLeft: true, _context.Now);
+        _core.Disconnect(node => !listed.Contains(node), hasLeft: true, _context.ApplicationNow);
         listed.Remove(_context.LocalId);
         if (_core.HasFoundAllMembers || !listed.IsSubsetOf(_core.Members))
             return;
@@ -296,7 +296,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         var contacts = _context.Discovery.Driver.InitialSync;
         var isSearching = contacts is { LooksForPeers: true, SinceFirstContact: null };
         if ((listed.Count > 0 ? TimeSpan.Zero : contacts.TimeLeft()) is { } left && (left == TimeSpan.Zero || !isSearching))
-            _core.OnKnownPeersConnected(hasFoundAllMembers: left == TimeSpan.Zero, _context.Now);
+            _core.OnKnownPeersConnected(hasFoundAllMembers: left == TimeSpan.Zero, _context.ApplicationNow);
     }
 
     /// <summary>
@@ -315,7 +315,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    private void Disconnect(PeerId peer) => _core.Disconnect(node => node == peer, hasLeft: false, _context.Now);
+    private void Disconnect(PeerId peer) => _core.Disconnect(node => node == peer, hasLeft: false, _context.ApplicationNow);
 
     private void Close()
     {

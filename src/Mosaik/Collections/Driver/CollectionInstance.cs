@@ -49,6 +49,11 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>Whether the collection has a migration that may still be incomplete.</summary>
     public bool IsMigrating => Gate is { IsOpen: false };
 
+    public bool RejectsEarlyReads { get; init; }
+
+    /// <summary>Whether local reads are rejected because the replica may not have all of its data yet.</summary>
+    public bool IsLoading => RejectsEarlyReads && !Group.HasBeenOnline;
+
     /// <summary>The latest state, which may be <see cref="CollectionState.Unloaded"/>.</summary>
     public CollectionState Published => Volatile.Read(ref _state);
 
@@ -100,9 +105,16 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
         ThrowIfFailed();
         if (Gate is { IsOpen: false } gate)
             throw gate.PendingError(default(Unit));
+        var isLoading = IsLoading; // read this first, because the collection may come online after the state has been read
         var state = State;
         if (BlockingSuspension is { } suspension)
             throw new CollectionOfflineException<Unit>(StoreId, default, suspension.Reason);
+        if (isLoading)
+        {
+            throw new CollectionOfflineException<Unit>(
+                StoreId, default, OfflineReason.NoLeader, "this node has not loaded the data. Await When.Online() before a local read, or use GetAsync");
+        }
+
         if (ReferenceEquals(state, CollectionState.Empty))
             Warnings.OnEmptyRead();
         return state;

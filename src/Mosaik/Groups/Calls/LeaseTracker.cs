@@ -1,3 +1,5 @@
+using Mosaik.Primitives;
+
 namespace Mosaik.Groups;
 
 /// <summary>
@@ -21,7 +23,7 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
     private TimeSpan _lastRenewal = TimeSpan.MinValue;
 
     /// <summary>Gets the time at which this process must stop the work that its lease protects.</summary>
-    public TimeSpan ValidUntil => _lastRenewal + (duration * 0.8);
+    public TimeSpan ValidUntil => SoleHolder is not null ? TimeSpan.MaxValue : _lastRenewal + (duration * 0.8);
 
     /// <summary>
     /// Gets the latest time at which enough of the lease remains to start new work. This is half the lease duration after the last renewal.
@@ -41,11 +43,17 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
         get
         {
             var next = TimeSpan.MaxValue;
-            foreach (var (_, expiresAt) in _leases.Values)
-                next = expiresAt < next ? expiresAt : next;
+            foreach (var holder in _leases.Keys)
+                next = TimeMath.Min(next, GetExpiration(holder));
             return next;
         }
     }
+
+    /// <summary>
+    /// This process's session while no other process can be a member; otherwise null. The sole holder's lease then survives any pause, such
+    /// as a breakpoint. All other leases expire immediately, because they belong to earlier runs of this process.
+    /// </summary>
+    internal ulong? SoleHolder { get; set; }
 
     /// <summary>
     /// Records a renewal that the state machine has applied or loaded from a snapshot. A duplicate renewal does not extend the lease.
@@ -75,8 +83,8 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
     /// <param name="now">The current time.</param>
     /// <returns>For each expired lease, the holder and the renewal timestamp to include in the expiration command.</returns>
     public IEnumerable<(ulong Holder, TimeSpan Renewal)> GetExpired(TimeSpan now) =>
-        _leases.Where(lease => lease.Value.ExpiresAt <= now).Select(static lease => (lease.Key, lease.Value.Renewal));
+        _leases.Where(lease => GetExpiration(lease.Key) <= now).Select(static lease => (lease.Key, lease.Value.Renewal));
 
     /// <summary>Returns the time at which a tracked lease expires.</summary>
-    internal TimeSpan GetExpiration(ulong holder) => _leases[holder].ExpiresAt;
+    internal TimeSpan GetExpiration(ulong holder) => SoleHolder is null ? _leases[holder].ExpiresAt : holder == SoleHolder ? TimeSpan.MaxValue : TimeSpan.Zero;
 }

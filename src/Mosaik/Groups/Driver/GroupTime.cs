@@ -24,6 +24,8 @@ internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
     {
         get
         {
+            if (node.Policy.ApplicationTime is { } application)
+                return application.GetUtcNow().ToUnixTimeMilliseconds();
             var wall = LocalTime;
             var own = QuorumClock.OffsetOf(wall, node.Now);
             lock (_lock)
@@ -37,6 +39,8 @@ internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
         get
         {
             var wall = WallTime;
+            if (node.Policy.ApplicationTime is not null)
+                return Math.Max(wall, _clock.Time); // the replicated clock must stand still while the test's clock does
             lock (_lock)
                 return _clock.NextStamp(wall, node.Now);
         }

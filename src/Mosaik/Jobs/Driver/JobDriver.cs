@@ -102,6 +102,9 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         lock (Gate)
         {
+            _session.SetSoleMember(IsSoleMember);
+            if (Context.Policy.ApplicationTime is not null)
+                _session.ObserveTime(WallTime);
             var next = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
             RunEffects();
             RequestLevelForWorkers();
@@ -155,7 +158,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     private void LogExpiration(ulong session)
     {
         var (node, jobs) = Read(table => (table.FindHolder(session)?.Presence.Node, table.FindHolder(session)?.Running.Values.ToArray() ?? []));
-        if (node is not null && jobs.Length > 0)
+        if (node is not null && jobs.Length > 0 && !IsSoleMember) // a debugger kills a sole node routinely
             JobsLog.LeaseExpired(Logger, Name, SettingText.Visible(node), jobs.Length, jobs.Count(static held => held.Job.History?.Crashes + 1 >= held.MaxCrashes));
     }
 

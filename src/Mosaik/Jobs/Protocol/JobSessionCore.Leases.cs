@@ -29,7 +29,7 @@ internal sealed partial class JobSessionCore
 
     // A new leader waits for a quarter of each holder's lease, so that live processes can renew their leases after an outage.
     private TimeSpan GetExpirationTime(Holder holder) => _leaderSince is { } since
-        ? Max(_leases.GetExpiration(holder.Session), since + TimeSpan.FromMilliseconds(holder.Presence.LeaseMs / 4))
+        ? Max(_leases.GetExpiration(holder.Session), since + TimeSpan.FromMilliseconds(_leases.SoleHolder is null ? holder.Presence.LeaseMs / 4 : 0))
         : TimeSpan.MaxValue;
 
     private void DetectIdleness(TimeSpan now)

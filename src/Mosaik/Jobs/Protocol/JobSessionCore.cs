@@ -26,7 +26,7 @@ internal sealed partial class JobSessionCore
     private readonly RequestQueue _requests;
     private JobCommand? _inFlight;
     private ulong _lastNumber;
-    private long _lastRenewal;
+    private long _lastRenewal, _observedTime;
     private TimeSpan _appliedAt;
 
     public JobSessionCore(ulong id, SessionSettings settings)
@@ -61,10 +61,16 @@ internal sealed partial class JobSessionCore
             if (_leaderSince is null)
                 return next;
             if (Table.NextDue is not long.MaxValue and var due)
-                next = Min(next, _appliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(Math.Clamp(due - Table.Time, 0, JobLimits.LeaseMs))));
+                next = Min(next, _appliedAt + Max(MinTickInterval, TimeSpan.FromMilliseconds(Math.Clamp(due - Math.Max(Table.Time, _observedTime), 0, JobLimits.LeaseMs))));
             return Table.Holders.Select(GetExpirationTime).Append(next).Min();
         }
     }
+
+    /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
+    public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? _id : null;
+
+    /// <summary>Makes the leader send a command if the clock has jumped to <paramref name="time"/> and a delayed job has become due.</summary>
+    public void ObserveTime(long time) => _observedTime = time;
 
     /// <summary>Applies a committed command, from this or another process, to the local replica.</summary>
     public void Apply(JobCommand command, long time, TimeSpan now)

@@ -59,7 +59,7 @@ internal record DataType(string Name, params string[] Roles)
     /// <summary>Builds and validates the group options for an instance from the given replication options.</summary>
     public GroupOptions GroupOptionsOf(string name, ReplicationOptions options, Safety nodeDefault)
     {
-        var safety = options.HasExplicitSafety.Value ? options.Safety : nodeDefault;
+        var safety = options.IsSafetySet ? options.Safety : nodeDefault;
         OptionCheck.Require(
             PartitionHazard is null || safety != Safety.Available, nameof(options.Safety),
             $"must be Majority or Strict for the {Name.Replace('-', ' ')} \"{name}\", or both sides of a network partition could {PartitionHazard}. "

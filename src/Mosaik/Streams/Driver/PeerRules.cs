@@ -28,6 +28,8 @@ internal sealed class PeerRules
         _context = context;
         _stream = stream;
         _predicate = predicate;
+        if (context.RejectsUnsafeTickets)
+            tickets.RejectUnsafe();
         _tickets = [.. tickets.LogWarnings(context.Logger)];
     }
 

@@ -23,6 +23,8 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
 
+    public bool RejectsUnsafeTickets { get; init; }
+
     /// <summary>The frame pool for encoded messages.</summary>
     public FramePool Frames { get; } = new();
 

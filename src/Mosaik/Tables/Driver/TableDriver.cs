@@ -186,6 +186,7 @@ internal sealed class TableDriver
                 return _context.Now + TimeSpan.FromSeconds(1);
             }
 
+            _expiration.SetSoleHolder(Writer.IsSoleMember ? Session : null);
             var command = _expiration.TakeCommand(_core, status.Core.Term.Value, _instance.Group.Time.NextStamp, _context.Now, out var next);
             if (command is not null)
                 _ = SweepAsync(command, status.Core.Term); // not awaited, so that a mass expiration does not delay writes

@@ -16,6 +16,9 @@ internal sealed class UpkeepCore
 
     public TtlTracker Ttls { get; set; } = new();
 
+    /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
+    public void SetSoleHolder(ulong? session) => _tracker.SoleHolder = session;
+
     /// <summary>
     /// Restarts all lease timeouts at the next <see cref="TakeCommand"/> call. Used while the table rejects writes, because owners cannot
     /// renew their leases during that time.

@@ -67,6 +67,8 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
         if (!_hasChanged && context.Now < _checkedAt + BusyInterval && ReferenceEquals(_voters, status.Voters))
             return;
         (_hasChanged, _checkedAt, _voters) = (false, context.Now, status.Voters);
+        if (context.Node.Policy.ApplicationTime is not null)
+            return; // a test's clock differs from the voters' wall clocks on purpose
         var (hasQuorum, needsRewind) = Sample(status, bonds);
         var skew = Time.LocalTime - Time.WallTime;
         _skewedSince = hasQuorum && Math.Abs(skew) > ReportedSkewMs ? _skewedSince ?? context.Now : null;

@@ -133,6 +133,10 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
         _peers = peers.Find(listing.Definition, includeInferred: progress == LocalProgress.None || Conflict is not null);
         if (progress == LocalProgress.None && context.Options.Safety is Safety.MajorityProfile)
             _peers = _storedGroups.AddRemembered(_peers);
+
+        // A new replica with a secret must not start empty beside replicas that still have the collection without the secret.
+        if (progress == LocalProgress.None && context.Node.Policy.IsStrict && listing.Definition.FamilyWithoutSecret is { } family)
+            _peers = [.. _peers, .. peers.Find(listing.Definition with { Family = family }, includeInferred: false)];
         var before = Resolution;
         if (_resolver.Resolve(Scan?.Groups ?? [], _peers, progress) is var after && after.Conflict != before.Conflict)
             Conflict = after.Conflict is { } other ? ConflictText.Of(listing.Definition, other, context.Options.ConflictFix) : null;

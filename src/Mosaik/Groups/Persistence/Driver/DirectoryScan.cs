@@ -26,11 +26,11 @@ internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadO
     public static DirectoryScan Run(DataFolder data, GroupContext context, ILocalGroups local)
     {
         var (own, metadata) = (context.Definition, context.Metadata);
-        var related = data.Index.Find(file =>
-            file.Family == metadata.Family || file.Definition == metadata.Definition || (metadata.Identity is not null && file.Identity == metadata.Identity));
+        var related = data.Index.Find(file => HasOtherSecret(context, file)
+            || file.Family == metadata.Family || file.Definition == metadata.Definition || (metadata.Identity is not null && file.Identity == metadata.Identity));
         related.RemoveAll(r => local.IsOpen(r.Id));
         var others = related.Where(r => r.Id != own.Id).Select(static r => r.Id).ToList();
-        var conflicting = related.FindAll(r => Conflicts(context, r.Id, r.File));
+        var conflicting = related.FindAll(r => Conflicts(context, r.Id, r.File) || HasOtherSecret(context, r.File));
         if (conflicting.TrueForAll(r => r.Id == own.Id))
             return new DirectoryScan([], [], others);
         var groups = conflicting.ConvertAll(r => Inspect(data, r.Id, r.File));
@@ -41,6 +41,14 @@ internal sealed record DirectoryScan(IReadOnlyList<GroupSighting> Groups, IReadO
         groups[seed] = groups[seed] with { Seed = log.Last };
         return new DirectoryScan(groups, restored.HardState.KnownPeers, others);
     }
+
+    /// <summary>
+    /// Whether a directory holds this collection from before its secret was added. A strict node also detects a changed or removed secret.
+    /// Other nodes accept that, because released programs may use one name with a separate secret for each tenant.
+    /// </summary>
+    private static bool HasOtherSecret(GroupContext context, GroupFile file) =>
+        (context.Definition.FamilyWithoutSecret is { } family && file.Definition == $"{family}")
+        || (context.Node.Policy.IsStrict && context.Options.Collection is { Name: var name } && file.Name == name && file.Label == context.Label);
 
     private static bool Conflicts(GroupContext context, GroupId id, GroupFile file)
     {

@@ -27,10 +27,15 @@ internal static class ConflictText
         }
 
         var renaming = HasOtherTypes(own, other) ? " (if a type was renamed, give it a [WireName] with its earlier name)" : "";
+        if (HasOtherTypes(own, other) && UsesJson(own.Description) && !UsesJson(other.Description))
+            renaming = " (if the data was written with the default format of AddMosaik, set Mosaik:Format to Postcard)";
         return Exists(Difference(own, other), fix ?? $"restore the earlier definition{renaming}, use another name, or set AllowEmptyStart to start it empty");
 
         GroupSuspension Exists(string difference, string remedy) => new(SuspensionKind.DefinitionConflict, $"it exists {place} {difference}", remedy);
     }
+
+    private static bool UsesJson(string description) =>
+        description.EndsWith("format::json", StringComparison.Ordinal) || description.EndsWith("(json)", StringComparison.Ordinal);
 
     private static bool HasOtherTypes(GroupDefinition own, GroupSighting other) => other.Description.Length > 0 && other.Description != own.Description;
 
@@ -41,7 +46,7 @@ internal static class ConflictText
         if (own.IsVariant(other) || other.Safety is null || own.Safety is Safety.StrictProfile)
             return $"with another safety mode or other voters ({other.Safety?.Text ?? "Strict"})";
         return other.Description.Length > 0
-            ? "with another key or other options that are part of its id (tickets, heartbeats, snapshots)"
+            ? "with another key or other options that are part of its id (Secret, tickets, heartbeats, snapshots)"
             : $"with another kind, other types or other options than \"{WireNames.ForDisplay(own.Description)}\"";
     }
 }

@@ -18,6 +18,9 @@ internal sealed record GroupDefinition(GroupId BaseId, UniqueId Family, Safety S
     /// <summary>Whether the group may start empty even if a group with the same name but different settings exists.</summary>
     public bool AllowsEmptyStart { get; init; }
 
+    /// <summary>For a collection with a secret, the family that the collection had before the secret was added; otherwise null.</summary>
+    public UniqueId? FamilyWithoutSecret { get; init; }
+
     /// <summary>
     /// Computes a collection's <see cref="Family"/> from its group key. The key depends only on the collection's name and secret.
     /// </summary>

@@ -28,6 +28,9 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 
     public bool IsClosed => _isClosed;
 
+    /// <summary>Whether this process is the group's only member and no other replica can join. See <see cref="LeaseTracker.SoleHolder"/>.</summary>
+    public bool IsSoleMember => context.Policy.IsSoleNode && Group.Bonds.Count == 0;
+
     /// <summary>The error that closed the session. Null if the session is open or the node left the group normally.</summary>
     protected Exception? Failure { get; private set; }
 
@@ -96,7 +99,8 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
 
             if (isDue)
                 sending = SendBatchAsync();
-            await Signal.WaitAsync(next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(next - context.Now, TimeSpan.Zero)).ConfigureAwait(false);
+            var wait = next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(next - context.Now, TimeSpan.Zero);
+            await Signal.WaitAsync(context.Policy.LimitWait(wait)).ConfigureAwait(false);
         }
 
         await sending.ConfigureAwait(false);

@@ -1,0 +1,66 @@
+using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Diagnostics;
+using Mosaik.Discovery;
+using Mosaik.Groups;
+using Mosaik.Hosting.Settings;
+using Mosaik.Networking;
+
+namespace Mosaik.Hosting.Driver.Presets;
+
+/// <summary>Applies the rules of <c>AddMosaikCluster</c> that hold in every environment (docs/hosting.md#safe-defaults).</summary>
+internal static class ClusterPreset
+{
+    /// <summary>Checks the options, and returns them with the policy for the node's groups.</summary>
+    /// <exception cref="MosaikConfigurationException">A required setting is missing. The message lists all missing settings.</exception>
+    public static NetworkOptions Apply(NetworkOptions options, Allowances allowed, IServiceProvider provider, NodeRegistration registration)
+    {
+        var requirements = new ClusterRequirements(options, allowed, provider.IsDevelopment);
+        requirements.Check(hasGroups: registration.Components.Any(static part => part.Kind is not ("producer" or "consumer" or "cache") && !IsVolatile(part.Name))
+            || LiveSettings.Of(provider).Any() || provider.GetServices<CollectionInUse>().Any()
+            || provider.GetServices<GroupInUse>().Any(static group => group.NodeKey is null));
+        return options with
+        {
+            Policy = options.Policy with
+            {
+                IsStrict = true,
+                RejectsEarlyReads = !allowed.HasFlag(Allowances.EarlyReads),
+                CopiesMutableValues = !allowed.HasFlag(Allowances.SharedValues),
+                ApplicationTime = provider.Clock != options.TimeProvider && provider.Clock != TimeProvider.System
+                    && (provider.IsDevelopment || IsFakeClock(provider.Clock.GetType())) ? provider.Clock : null,
+                PrepareGroup = CheckGroup,
+            },
+        };
+
+        // The application can also open groups on the injected Network, so each group is checked again when the node joins it.
+        GroupOptions CheckGroup(GroupOptions group, IStateSync? sync)
+        {
+            requirements.Check(hasGroups: !IsVolatile(group.Name));
+            group.Tickets.RejectUnsafe();
+            OptionCheck.Require(
+                sync is not LogReplaySync || allowed.HasFlag(Allowances.NoSnapshots), "StateSync",
+                $"of the group \"{group.Name}\" must be SnapshotSync. Otherwise the log grows without bound, and adding snapshots later creates "
+                + "another group. If the group already has data, add NoSnapshots to Mosaik:Allow");
+            return group;
+        }
+    }
+
+    /// <summary>Reminds the operator of the one setting that cannot be required, because its value exists only after the first deployment.</summary>
+    public static IEnumerable<Finding> FindMissingClusterId(Network node)
+    {
+        if (node.Groups.Context is not { ClusterId: null, Data: not null, Definitions.Anchor: not null })
+            yield break;
+        yield return new Finding(
+            "cluster-id-missing", FindingLevel.Notice, "Mosaik:ClusterId is not set.", "The cluster has been bootstrapped, but the settings do not say so.",
+            "If the volumes of all replicas are missing at a start, the replicas create a new, empty cluster.",
+            "Set Mosaik:ClusterId on all replicas to the cluster id that 'mosaik status' shows.");
+    }
+
+    /// <summary>Whether a type is or extends <c>FakeTimeProvider</c>. The name is compared so that this package needs no testing package.</summary>
+    public static bool IsFakeClock(Type? type) => type is not null && (type.Name == "FakeTimeProvider" || IsFakeClock(type.BaseType));
+
+    // Rate limit counters are deliberately kept in memory and without a quorum.
+    private static bool IsVolatile(string? group) => group == "rate-limits";
+}
+
+/// <summary>Marks a node on which an integration, such as locks or Orleans, joins a group after the node has started.</summary>
+internal sealed record GroupInUse(string? NodeKey);

@@ -1,0 +1,110 @@
+using System.Net;
+using System.Reflection;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Mosaik.Groups;
+using Mosaik.Hosting.Settings;
+using Mosaik.Monitoring.Driver;
+
+namespace Mosaik.Hosting.Driver.Presets;
+
+/// <summary>Supplies the settings that <c>AddMosaikCluster</c> does not require in the Development environment (docs/hosting.md#development).</summary>
+internal sealed partial class DevelopmentNode(IServiceProvider provider, string network) : IDisposable
+{
+    private static readonly TimeSpan LoadTimeout = TimeSpan.FromSeconds(30), LoadPollInterval = TimeSpan.FromMilliseconds(10);
+
+    private readonly IHostEnvironment _environment = provider.GetRequiredService<IHostEnvironment>();
+    private readonly ILogger _logger = provider.Logger;
+    private string? _generatedKey, _localDirectory, _temporaryDirectory, _addressFile;
+
+    /// <summary>
+    /// Whether a test runs the application. <c>WebApplicationFactory</c> uses the Development environment and the project's content root,
+    /// but tests must not share data with each other or with the developer's own node.
+    /// </summary>
+    private bool IsTest => ClusterPreset.IsFakeClock(provider.Clock.GetType()) || AppDomain.CurrentDomain.GetAssemblies()
+        .Any(assembly => assembly != Assembly.GetEntryAssembly() && assembly.GetName().Name == _environment.ApplicationName && assembly.EntryPoint is not null);
+
+    /// <summary>Returns the options with defaults for the settings that the application has omitted.</summary>
+    public NetworkOptions AddDefaults(NetworkOptions options)
+    {
+        if (!ClusterRequirements.CanFindPeers(options))
+            options = options with { Replicas = options.Replicas ?? 1 };
+        if (options is { Replicas: 1, BindAddresses: [], Relay.Urls: [], TransportFactory: null } && !ClusterRequirements.CanFindPeers(options))
+        {
+            options = options with
+            {
+                BindAddresses = [new(IPAddress.Loopback, 0)],
+                Key = options.Key ?? (_generatedKey = GroupKey.Generate().ToSecretText()),
+                LoggerFactory = options.LoggerFactory is { } loggers ? new QuietLoggerFactory(loggers) : null,
+                Policy = options.Policy with { IsSoleNode = true },
+            };
+        }
+
+        // Replicas that run from one project are told apart by their ports. A replica without a fixed port cannot find its directory again.
+        var port = options.BindAddresses is [var first, ..] ? first.Port : 0;
+        if (!IsTest && (port != 0 || !ClusterRequirements.CanFindPeers(options)) && (options.DataDirectory is null || options.Policy.IsSoleNode))
+            _localDirectory = CreateLocalDirectory(port == 0 ? network : FormattableString.Invariant($"{network}-{port}"));
+        return options with { DataDirectory = options.DataDirectory ?? _localDirectory ?? (_temporaryDirectory = Directory.CreateTempSubdirectory("mosaik-").FullName) };
+    }
+
+    /// <summary>Announces the node to the CLI and in the log. A sole node also loads its data, so that the first request can read the data.</summary>
+    public async Task OnOpenedAsync(Network node, NetworkOptions options, CancellationToken cancellationToken)
+    {
+        if (_localDirectory is not null && node.Local.Address.EndPoints.FirstOrDefault() is { } address)
+        {
+            // The file contains the network key, and GetTempFileName creates a file that only this user can read.
+            var file = Path.GetTempFileName();
+            var content = new DevelopmentNodeFile(Environment.ProcessId, network, $"{node.Local.Id}@{address}", _generatedKey ?? "");
+            await File.WriteAllTextAsync(file, content.Format(), CancellationToken.None).ConfigureAwait(false);
+            Directory.CreateDirectory(_localDirectory);
+            File.Move(file, _addressFile = Path.Combine(_localDirectory, DevelopmentNodeFile.FileName), overwrite: true);
+        }
+
+        if (provider.GetService<IHostApplicationLifetime>() is { } lifetime)
+            lifetime.ApplicationStarted.Register(() => LogStarted(_logger, network, options.DataDirectory, DescribeDashboard(lifetime)));
+        var start = TimeProvider.System.GetTimestamp();
+        while (options.Policy.IsSoleNode && IsLoading(node) && TimeProvider.System.GetElapsedTime(start) < LoadTimeout && !cancellationToken.IsCancellationRequested)
+            await Task.Delay(LoadPollInterval, TimeProvider.System, CancellationToken.None).ConfigureAwait(false);
+    }
+
+    /// <summary>Deletes the files that must not outlive the node. The node must have stopped.</summary>
+    public void Dispose()
+    {
+        try
+        {
+            if (Interlocked.Exchange(ref _addressFile, null) is { } file)
+                File.Delete(file);
+            if (Interlocked.Exchange(ref _temporaryDirectory, null) is { } directory)
+                Directory.Delete(directory, recursive: true);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            LogCleanupFailed(_logger, error);
+        }
+    }
+
+    private static bool IsLoading(Network node) => node.Groups.Drivers.Any(static group =>
+        group.Options is { Safety.VoterCount: 1, Role: not GroupRole.Learner, AllowBootstrap: true } && group.Status.Current is { TimesOnline: 0, Suspension: null });
+
+    [LoggerMessage(9300, LogLevel.Information, "Mosaik is running a development node of \"{Network}\" with its data in {Directory}{Dashboard}")]
+    private static partial void LogStarted(ILogger logger, string network, string? directory, string dashboard);
+
+    [LoggerMessage(9301, LogLevel.Debug, "The temporary files of the development node could not be deleted")]
+    private static partial void LogCleanupFailed(ILogger logger, Exception error);
+
+    private string CreateLocalDirectory(string name)
+    {
+        var root = Directory.CreateDirectory(Path.Combine(_environment.ContentRootPath, DevelopmentNodeFile.RootName)).FullName;
+        using (var ignore = new FileStream(Path.Combine(root, ".gitignore"), FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite))
+            ignore.Write("*\n"u8);
+        return Path.Combine(root, Uri.EscapeDataString(name));
+    }
+
+    private string DescribeDashboard(IHostApplicationLifetime lifetime)
+    {
+        var url = provider.GetService<IConfiguration>()?["urls"]?.Split(';')[0].TrimEnd('/');
+        return DashboardRoute.Find(lifetime, key: null) is { } path ? $". Dashboard: {url}{path}" : "";
+    }
+}

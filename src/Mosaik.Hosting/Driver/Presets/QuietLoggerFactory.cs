@@ -1,0 +1,29 @@
+using Microsoft.Extensions.Logging;
+
+namespace Mosaik.Hosting.Driver.Presets;
+
+/// <summary>Logs Information messages at the Debug level. Elections and membership changes are of no interest on a sole development node.</summary>
+internal sealed class QuietLoggerFactory(ILoggerFactory inner) : ILoggerFactory
+{
+    public ILogger CreateLogger(string categoryName) => new QuietLogger(inner.CreateLogger(categoryName));
+
+    public void AddProvider(ILoggerProvider provider) => inner.AddProvider(provider);
+
+    public void Dispose()
+    {
+        // The host owns the inner factory.
+    }
+
+    private sealed class QuietLogger(ILogger inner) : ILogger
+    {
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => inner.BeginScope(state);
+
+        public bool IsEnabled(LogLevel logLevel) => inner.IsEnabled(Demote(logLevel));
+
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+            inner.Log(Demote(logLevel), eventId, state, exception, formatter);
+
+        private static LogLevel Demote(LogLevel level) => level == LogLevel.Information ? LogLevel.Debug : level;
+    }
+}

@@ -1,0 +1,37 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Driver;
+
+/// <summary>The rules that the .NET host selects for all groups of a node. The default instance changes nothing.</summary>
+internal sealed record NodePolicy
+{
+    private static readonly TimeSpan ClockPollInterval = TimeSpan.FromMilliseconds(25);
+
+    /// <summary>Whether the node refuses risky configurations that other nodes only warn about. <c>AddMosaikCluster</c> sets this property.</summary>
+    public bool IsStrict { get; init; }
+
+    /// <summary>Whether a local read throws until its collection has been online.</summary>
+    public bool RejectsEarlyReads { get; init; }
+
+    /// <summary>Whether each local read of a mutable value returns a separate copy.</summary>
+    public bool CopiesMutableValues { get; init; }
+
+    /// <summary>Whether this is a development node that no other replica can find.</summary>
+    public bool IsSoleNode { get; init; }
+
+    /// <summary>
+    /// A test's clock for TTLs, delays and schedules, or null to use the node's clock. Elections, leases and timeouts never use this clock,
+    /// because they must progress while the test holds the clock still.
+    /// </summary>
+    public TimeProvider? ApplicationTime { get; init; }
+
+    /// <summary>
+    /// Adjusts the options of each group before the node joins, or throws to refuse the group. The second argument is the state
+    /// machine's sync method, or null for a group without state.
+    /// </summary>
+    public Func<GroupOptions, IStateSync?, GroupOptions>? PrepareGroup { get; init; }
+
+    /// <summary>Shortens a wait for a wall-clock time if <see cref="ApplicationTime"/> is set, because that clock can jump at any moment.</summary>
+    public TimeSpan LimitWait(TimeSpan wait) =>
+        ApplicationTime is null ? wait : wait == Timeout.InfiniteTimeSpan ? ClockPollInterval : TimeMath.Min(wait, ClockPollInterval);
+}

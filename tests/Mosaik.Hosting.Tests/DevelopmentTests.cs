@@ -1,0 +1,98 @@
+using System.Net;
+using System.Threading.Channels;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Time.Testing;
+using Mosaik.Collections;
+using Mosaik.Hosting.Driver;
+using Mosaik.Jobs;
+
+namespace Mosaik.Hosting.Tests;
+
+/// <summary>A host without settings under a debugger, a test's clock and build tools.</summary>
+public sealed class DevelopmentTests : ClusterHosts
+{
+    private readonly Channel<string> _jobs = Channel.CreateUnbounded<string>();
+
+    [Fact]
+    public async Task A_table_and_a_job_need_no_setting_and_the_data_survives_a_restart()
+    {
+        using (var first = await StartAsync("Development", builder => AddApplication(builder)))
+        {
+            await Get<Table<string, int>>(first).SetAsync("apple", 3);
+            await Get<WorkQueue<string>>(first).EnqueueAsync("hello");
+            Assert.Equal("hello", await ReadJobAsync());
+            Assert.All(Get<Network>(first).Local.Address.EndPoints, static address => Assert.True(IPAddress.IsLoopback(address.Address)));
+            await first.StopAsync();
+        }
+
+        Assert.Contains(Path.Combine(Root.FullName, ".mosaik", "shop"), Assert.Single(Log, static line => !line.Contains("thread pool", StringComparison.Ordinal)), StringComparison.Ordinal);
+        using var second = await StartAsync("Development", builder => AddApplication(builder));
+        Assert.Equal(3, Get<Table<string, int>>(second).Find("apple")?.Value);
+        Assert.Empty(Log.Warnings);
+    }
+
+    [Fact]
+    public async Task A_fake_clock_drives_lifetimes_delays_and_schedules()
+    {
+        var clock = new FakeTimeProvider();
+        using var host = await StartAsync("Development", builder =>
+        {
+            builder.Services.AddSingleton<TimeProvider>(clock);
+            AddApplication(builder).AddRecurringJob("nightly", "0 3 * * *", static at => $"report at {at.Hour}");
+        });
+        var (table, queue, cache) = (Get<Table<string, int>>(host), Get<WorkQueue<string>>(host), Get<Network>(host).Collections.Cache<string, int>("prices"));
+        await table.SetAsync("hold", 1, TimeSpan.FromHours(1));
+        await cache.SetAsync("apple", 1, TimeSpan.FromHours(1));
+        await queue.EnqueueAsync("later", new JobOptions { Delay = TimeSpan.FromHours(1) });
+
+        clock.Advance(TimeSpan.FromHours(1) - TimeSpan.FromMilliseconds(1));
+        await queue.EnqueueAsync("now");
+        Assert.Equal("now", await ReadJobAsync());
+        Assert.NotNull(await table.GetAsync("hold"));
+        Assert.True(cache.TryGetValue("apple", out _));
+
+        var expired = table.When.Updated();
+        clock.Advance(TimeSpan.FromMilliseconds(1));
+        Assert.Equal("later", await ReadJobAsync());
+        await expired.WaitAsync().AsTask().WaitAsync(BusyMachine.Timeout);
+        Assert.Null(await table.GetAsync("hold"));
+        Assert.False(cache.TryGetValue("apple", out _));
+
+        clock.Advance(TimeSpan.FromHours(2));
+        Assert.Equal("report at 3", await ReadJobAsync());
+        Assert.Empty(Log.Warnings);
+        Assert.Empty(Root.GetFileSystemInfos());
+    }
+
+    [Theory]
+    [InlineData("GetDocument.Insider"), InlineData("ef")]
+    public async Task A_build_tool_uses_neither_the_port_nor_the_data_of_the_running_service(string tool)
+    {
+        using var service = await StartAsync("Development", builder => AddApplication(builder), "DataDirectory=data");
+        await Get<Table<string, int>>(service).SetAsync("apple", 3);
+        using var build = await StartAsync(
+            "Production",
+            builder =>
+            {
+                builder.Services.AddSingleton(new EntryAssembly(tool)).AddDataProtection().PersistKeysToMosaik();
+                AddApplication(builder);
+            },
+            "DataDirectory=data", "Collections:stock:IsStored=true", $"Listen={Get<Network>(service).Local.Address.EndPoints.First()}");
+        await Get<WorkQueue<string>>(build).EnqueueAsync("from the build");
+        Assert.Null(await Get<Table<string, int>>(build).GetAsync("apple"));
+    }
+
+    private Task<string> ReadJobAsync() => _jobs.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);
+
+    private WorkQueueBuilder<string> AddApplication(IHostApplicationBuilder builder)
+    {
+        builder.Services.AddSingleton(_jobs);
+        return AddShop(builder).AddTable<string, int>("stock").AddWorkQueue<string>("mails").AddWorker<Recorder>();
+    }
+
+    private sealed class Recorder(Channel<string> jobs) : IWorker<string>
+    {
+        public Task RunAsync(Job<string> job, CancellationToken cancellationToken) => jobs.Writer.WriteAsync(job.Value, cancellationToken).AsTask();
+    }
+}
