@@ -5,13 +5,12 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Mosaik;
 using Mosaik.AspNetCore;
 using Mosaik.Collections;
-using Mosaik.Groups;
 using Mosaik.Jobs;
 using Mosaik.Primitives;
 
 var builder = WebApplication.CreateBuilder(args);
 
-// With "--data DIR", the replica persists its identity and the stock.
+// With "--data DIR", the replica stores its data in DIR. In development, the default is the directory .mosaik.
 builder.Configuration.AddCommandLine(args, new Dictionary<string, string> { ["--data"] = "Mosaik:DataDirectory" });
 
 // The startup log ends with the URL, instead of the host's notes about the environment and the content root.
@@ -20,17 +19,12 @@ builder.Services.Configure<ConsoleLifetimeOptions>(options => options.SuppressSt
 // Values are JSON with enums as names, so their types can change from release to release.
 var json = new JsonSerializerOptions { IncludeFields = true, Converters = { new JsonStringEnumConverter() } };
 
-// The configuration section "Mosaik" has the peers, the number of replicas and the network key. See Properties/launchSettings.json.
-builder.Services.AddMosaik(builder.Environment.ApplicationName)
+// One replica needs no settings in development. Properties/launchSettings.json has the settings for three.
+builder.AddMosaikCluster(builder.Environment.ApplicationName)
     .UseFormat(DatumFormat.Json(json))
     .AddMap<string, int>("stock")
     .AddRateLimits(answerTimeout: TimeSpan.FromSeconds(10)) // an order waits for the other replicas anyway
-    .AddWorkQueue<Delivery>("deliveries", options => options with
-    {
-        // A work queue needs a quorum. A replica without peers is its own.
-        Safety = options.Safety == Safety.Available && !builder.Configuration.GetSection("Mosaik:Peers").Exists() ? Safety.Majority(1) : options.Safety,
-        IsStored = !string.IsNullOrEmpty(builder.Configuration["Mosaik:DataDirectory"]),
-    })
+    .AddWorkQueue<Delivery>("deliveries")
     .AddWorker<Restocker>()
     .AddRecurringJob("nightly", "0 0 * * *", _ => new Delivery(100)); // at midnight UTC, once for all replicas
 builder.Services.AddSignalR().AddMosaik(); // a message from any replica reaches every browser

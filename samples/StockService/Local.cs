@@ -18,7 +18,8 @@ internal static class Local
             ["Mosaik:Peers:1"] = PeerOf(2),
             ["Mosaik:Peers:2"] = PeerOf(3),
             ["Mosaik:Groups:stock:Key"] = "a real service has a key that cannot be guessed",
-            ["Mosaik:Groups:stock:Safety"] = "Majority:3",
+            ["Mosaik:Replicas"] = "3",
+            ["Mosaik:Allow"] = "OpenNetwork,NoPersistence,TemporaryDirectory", // acceptable only for a demonstration on loopback
         };
         if (new ConfigurationBuilder().AddCommandLine(args).Build()["data"] is { } data)
             settings["Mosaik:DataDirectory"] = Path.GetFullPath(Path.Combine(data, $"replica-{replica}"));

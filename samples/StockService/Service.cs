@@ -1,5 +1,6 @@
 using System.ComponentModel.DataAnnotations;
 using Mosaik.Groups;
+using Mosaik.Primitives;
 using Mosaik.Streams;
 
 namespace StockService;
@@ -12,7 +13,8 @@ public static class Service
         var builder = WebApplication.CreateBuilder(args);
         builder.Configuration.AddInMemoryCollection(Local.SettingsOf(replica, builder.Configuration, args));
         builder.Services.AddValidation();
-        builder.Services.AddMosaik("stock-service")
+        builder.AddMosaikCluster("stock-service")
+            .UseFormat(DatumFormat.Postcard) // the commands are a compact postcard union
             .AddGroup("stock", static _ => new Stock())
             .AddProducer<LowStock>();
         if (builder.Configuration["OTEL_EXPORTER_OTLP_ENDPOINT"] is not null)

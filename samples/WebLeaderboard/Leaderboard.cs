@@ -17,7 +17,7 @@ public static class Leaderboard
         var builder = WebApplication.CreateBuilder(args);
         builder.Configuration.AddInMemoryCollection(Local.SettingsOf(instance, builder.Configuration));
         builder.Services.AddValidation();
-        builder.Services.AddMosaik("web-leaderboard").AddPriorityQueue<int, string, DateTimeOffset>("scores");
+        builder.AddMosaikCluster("web-leaderboard").AddPriorityQueue<int, string, DateTimeOffset>("scores");
         var app = builder.Build();
         app.UseMosaikExceptionHandler(); // 503 while there is no leader; writing a score is idempotent, so clients can retry
 

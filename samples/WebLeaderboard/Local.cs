@@ -16,7 +16,8 @@ internal static class Local
             ["Mosaik:Listen"] = $"127.0.0.1:{udp + instance}",
             ["Mosaik:Peers:0"] = PeerOf(1),
             ["Mosaik:Peers:1"] = PeerOf(2),
-            ["Mosaik:Collections:scores:Safety"] = "Majority:3", // needs a quorum of two of the three instances
+            ["Mosaik:Allow"] = "OpenNetwork,NoPersistence", // acceptable only for a demonstration on loopback
+            ["Mosaik:Replicas"] = "3", // needs a quorum of two of the three instances
         };
 
         string PeerOf(int other) => $"{SecretKey.FromText(SecretOf(other)).PeerId}@127.0.0.1:{udp + other}";

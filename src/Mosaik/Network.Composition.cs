@@ -181,7 +181,7 @@ public sealed partial class Network
         var context = new StreamContext(Discovery, LoggerOf("Streams"))
         {
             Options = _options.Streams,
-            RejectsUnsafeTickets = _options.Policy.IsStrict,
+            RejectsUnsafeTickets = _options.Groups.Policy.IsStrict,
             DefaultFormat = _options.Format,
             Metrics = new StreamMetrics(MosaikDiagnostics.MeterOf(_options.MeterFactory), NetworkId),
             Failure = () => Local.Failure,
@@ -210,7 +210,6 @@ public sealed partial class Network
                 QuotaSetting.Parse(_options.MemoryQuota),
                 _data is null ? null : QuotaSetting.Parse(_options.DiskQuota),
                 _options.Resources ?? (_options.Scheduler is not IContinuationScheduler && _options.Disk.Disk is null ? new SystemProbe() : null)),
-            Policy = _options.Policy,
             Zone = _options.Zone,
             ClusterId = _options.ClusterId is { } cluster ? Guid.Parse(cluster) : null,
             SharedName = _options.SharesStatus ? Local.Name : null,

@@ -288,7 +288,7 @@ public sealed record NetworkOptions
     internal string? DefaultName { get; init; }
 
     /// <inheritdoc cref="NodePolicy"/>
-    internal NodePolicy Policy { get; init; } = new();
+    internal NodePolicy Policy { get => Groups.Policy; init => Groups = Groups with { Policy = value }; }
 
     /// <summary>Resolves host names. Tests replace it.</summary>
     internal Func<string, CancellationToken, Task<IPAddress[]>> HostLookup { get; init; } = Dns.GetHostAddressesAsync;

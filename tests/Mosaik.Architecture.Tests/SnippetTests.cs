@@ -57,6 +57,15 @@ public sealed partial class SnippetTests
 
     private static string[] Compile(params string[] code)
     {
+        var compilation = CreateCompilation(code);
+        GeneratorDriver driver = CSharpGeneratorDriver.Create(Generators(), parseOptions: new(compilation.LanguageVersion));
+        driver.RunGeneratorsAndUpdateCompilation(compilation, out var generated, out var problems);
+        return [.. generated.GetDiagnostics().Concat(problems)
+            .Where(d => d.Severity == DiagnosticSeverity.Error).Select(d => d.ToString())];
+    }
+
+    private static CSharpCompilation CreateCompilation(string[] code)
+    {
         const string implicitUsings = """
             global using System;
             global using System.Collections.Generic;
@@ -69,15 +78,11 @@ public sealed partial class SnippetTests
         var options = new CSharpParseOptions(LanguageVersion.Preview);
         var references = ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!) // set by every .NET host
             .Split(Path.PathSeparator).Where(File.Exists).Select(path => MetadataReference.CreateFromFile(path));
-        var compilation = CSharpCompilation.Create(
+        return CSharpCompilation.Create(
             "Snippet",
             [CSharpSyntaxTree.ParseText(implicitUsings, options), .. code.Select(text => CSharpSyntaxTree.ParseText(text, options))],
             references,
             new CSharpCompilationOptions(OutputKind.ConsoleApplication, nullableContextOptions: NullableContextOptions.Enable));
-        GeneratorDriver driver = CSharpGeneratorDriver.Create(Generators(), parseOptions: options);
-        driver.RunGeneratorsAndUpdateCompilation(compilation, out var generated, out var problems);
-        return [.. generated.GetDiagnostics().Concat(problems)
-            .Where(d => d.Severity == DiagnosticSeverity.Error).Select(d => d.ToString())];
     }
 
     /// <summary>Loads the PolyType source generator, so that [GenerateShape] works in snippets as it does in a project.</summary>

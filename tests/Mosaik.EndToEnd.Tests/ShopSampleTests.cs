@@ -77,6 +77,7 @@ public sealed class ShopSampleTests : IAsyncDisposable
             ["ASPNETCORE_URLS"] = $"http://127.0.0.1:{_http + replica}",
             ["Logging__LogLevel__Default"] = "Warning",
             ["Mosaik__Key"] = "a key that only tests have",
+            ["Mosaik__Allow"] = "TemporaryDirectory",
             ["Mosaik__Replicas"] = "3",
             ["Mosaik__Listen"] = $"127.0.0.1:{_udp + replica}",
             ["Mosaik__Peers"] = string.Join(',', Enumerable.Range(1, 3).Select(other => $"dns:127.0.0.1:{_udp + other}")),

@@ -5,10 +5,13 @@ using Microsoft.Extensions.DependencyInjection;
 using Mosaik.AspNetCore;
 using Mosaik.Codecs.Decoding;
 using Mosaik.Collections;
+using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Hosting.Driver.Presets;
 using Mosaik.Jobs;
 using Mosaik.Networking;
+using Mosaik.Primitives;
+using Mosaik.Streams;
 
 namespace Mosaik.Hosting.Tests;
 
@@ -143,6 +146,16 @@ public sealed class SafeDefaultsTests : ClusterHosts
     }
 
     [Fact]
+    public async Task An_unsafe_ticket_validator_is_refused()
+    {
+        using var host = await StartAsync("Development", static builder => AddShop(builder));
+        var node = Get<Network>(host);
+        Assert.Equal("Tickets", Assert.Throws<MosaikConfigurationException>(() => node.Collections.Map<int, int>("stock", new() { Tickets = [new UnsafeValidator()] })).Property);
+        Assert.Throws<MosaikConfigurationException>(() => node.Streams.Produce(new ProducerOptions<int> { Tickets = [new UnsafeValidator()] }));
+        await using var retried = node.Streams.Produce<int>();
+    }
+
+    [Fact]
     public void The_configuration_binder_sets_the_safety_mode_only_if_it_is_configured()
     {
         Assert.Null(Bind<CollectionOptions>("IsStored=true").ExplicitSafety);
@@ -169,4 +182,15 @@ public sealed class SafeDefaultsTests : ClusterHosts
     }
 
     private sealed class CustomClock : TimeProvider;
+
+    private sealed class UnsafeValidator : ITicketValidator, ITicketWarning
+    {
+        public TicketClass Class => TicketClass.From("copied");
+
+        public UniqueId Signature => UniqueId.From("copied");
+
+        public string Warning => "Any node can copy the token.";
+
+        public bool TryValidate(ReadOnlySpan<byte> ticket, PeerEntry peer, out Expiration expiration) => throw new NotSupportedException();
+    }
 }

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver;
 using Mosaik.Networking;
 
 namespace Mosaik.Groups;
@@ -26,6 +27,9 @@ public sealed record GroupsOptions
     /// connection, as with Rust nodes, and two nodes can share at most 512 groups.
     /// </summary>
     internal bool SharesConnections { get; init; } = true;
+
+    /// <inheritdoc cref="NodePolicy"/>
+    internal NodePolicy Policy { get; init; } = new();
 
     /// <summary>Validates the options.</summary>
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>

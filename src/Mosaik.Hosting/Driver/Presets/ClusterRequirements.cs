@@ -64,7 +64,9 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
             yield break;
         if (options.Replicas is null)
             yield return (Allowances.NoQuorum, "Replicas is missing, so a network partition could lose writes. Set the number of voters: usually 3, or 1 for a single process");
-        if (options.Replicas != 1 && !CanFindPeers(options))
+
+        // In Development, a replica with a Listen address may be the seed node of the other replicas.
+        if (options.Replicas != 1 && !CanFindPeers(options) && !(isDevelopment && options.BindAddresses.Count > 0))
             yield return (Allowances.NoPeers, "Peers is missing, so the replicas cannot find each other. Set it to dns:NAME:7001, and set Mosaik:Listen to 0.0.0.0:7001");
         if (options.DataDirectory is null)
             yield return (Allowances.NoPersistence, "DataDirectory is missing, so restarts could lose all data. Give each replica a directory on its own volume");

@@ -18,16 +18,14 @@ namespace Mosaik.Groups.Driver;
 /// <summary>The settings and services that all groups of a node share.</summary>
 internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) : ModuleContext(discovery, WireProtocol.Groups, logger)
 {
-    private readonly long _applicationEpoch;
-
     public required GroupsOptions Options { get; init; }
 
     public required Meter Meter { get; init; }
 
-    public NodePolicy Policy { get; init => (field, _applicationEpoch) = (value, value.ApplicationTime?.GetTimestamp() ?? 0); } = new();
+    public NodePolicy Policy => Options.Policy;
 
     /// <summary>The monotonic time that measures TTLs. The time follows <see cref="NodePolicy.ApplicationTime"/> if that clock is set.</summary>
-    public TimeSpan ApplicationNow => Policy.ApplicationTime is { } time ? time.GetElapsedTime(_applicationEpoch) : Now;
+    public TimeSpan ApplicationNow => Policy.ElapsedApplicationTime ?? Now;
 
     /// <inheritdoc cref="GroupMemory"/>
     public GroupMemory Memory { get; } = new();

@@ -7,6 +7,8 @@ internal sealed record NodePolicy
 {
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromMilliseconds(25);
 
+    private readonly long _epoch;
+
     /// <summary>Whether the node refuses risky configurations that other nodes only warn about. <c>AddMosaikCluster</c> sets this property.</summary>
     public bool IsStrict { get; init; }
 
@@ -23,7 +25,9 @@ internal sealed record NodePolicy
     /// A test's clock for TTLs, delays and schedules, or null to use the node's clock. Elections, leases and timeouts never use this clock,
     /// because they must progress while the test holds the clock still.
     /// </summary>
-    public TimeProvider? ApplicationTime { get; init; }
+    public TimeProvider? ApplicationTime { get; init => (field, _epoch) = (value, value?.GetTimestamp() ?? 0); }
+
+    public TimeSpan? ElapsedApplicationTime => ApplicationTime?.GetElapsedTime(_epoch);
 
     /// <summary>
     /// Adjusts the options of each group before the node joins, or throws to refuse the group. The second argument is the state

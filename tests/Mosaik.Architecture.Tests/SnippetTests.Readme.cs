@@ -1,0 +1,128 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
+using System.Text.RegularExpressions;
+using Microsoft.CodeAnalysis;
+
+namespace Mosaik.Architecture.Tests;
+
+/// <content>Runs the README's program as real processes.</content>
+public sealed partial class SnippetTests
+{
+    [Fact]
+    public async Task The_readme_program_runs_without_settings_and_under_the_Kubernetes_recipe()
+    {
+        var recipe = (await File.ReadAllTextAsync(Repository.PathOf("docs", "containers.md"))).Split("## Kubernetes")[1].Split("```")[1];
+        using var program = new ReadmeProgram();
+        Assert.True(CreateCompilation([Snippets(Repository.PathOf("README.md")).First().Code]).Emit(ReadmeProgram.Assembly).Success);
+
+        var alone = await program.StartAsync(new() { ["ASPNETCORE_ENVIRONMENT"] = "Development" });
+        await program.RestockAsync(alone, alone);
+        Assert.Single(program.Output, static line => line.StartsWith("info: Mosaik", StringComparison.Ordinal));
+
+        // The pods share loopback here, so each pod gets its own port and the Service's name becomes a list of those ports.
+        int[] ports = [FindFreePort(), FindFreePort(), FindFreePort()];
+        var pods = await Task.WhenAll(ports.Select(port =>
+        {
+            var variables = RecipeVariable().Matches(recipe).ToDictionary(static match => match.Groups["name"].Value, match => match.Groups["value"].Value switch
+            {
+                "" => "a key that only tests have",
+                "0.0.0.0:7001" => $"127.0.0.1:{port}",
+                "dns:shop-nodes:7001" => string.Join(',', ports.Select(static peer => $"dns:127.0.0.1:{peer}")),
+                ['/', ..] path => $"{port}{path}",
+                var value => value,
+            });
+            variables["Mosaik__Allow"] = "TemporaryDirectory"; // the test itself may run in a container
+            return program.StartAsync(variables);
+        }));
+        Assert.Equal(3, RecipeProbe().Count(recipe));
+        foreach (var probe in pods.SelectMany(pod => RecipeProbe().Matches(recipe).Select(match => pod + match.Groups["path"].Value)))
+            await program.WaitForAsync(probe, "Healthy");
+        await program.RestockAsync(pods[0], pods[2]);
+    }
+
+    private static int FindFreePort()
+    {
+        using var socket = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
+        return Assert.IsType<IPEndPoint>(socket.Client.LocalEndPoint).Port;
+    }
+
+    [GeneratedRegex("""name: (?<name>Mosaik__\w+), (value: "?(?<value>[^\s"]+)|valueFrom)""")]
+    private static partial Regex RecipeVariable();
+
+    [GeneratedRegex(@"httpGet: \{ path: (?<path>/\w+)")]
+    private static partial Regex RecipeProbe();
+
+    private sealed class ReadmeProgram : IDisposable
+    {
+        // The program runs beside the test assembly, whose dependencies include all packages.
+        public static readonly string Assembly = Path.Combine(AppContext.BaseDirectory, "Snippet.dll");
+
+        private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory();
+        private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
+        private readonly List<Process> _processes = [];
+
+        public ConcurrentQueue<string> Output { get; } = new();
+
+        /// <summary>Starts a process and returns its URL.</summary>
+        public Task<string> StartAsync(Dictionary<string, string> variables)
+        {
+            var tests = Path.Combine(AppContext.BaseDirectory, "Mosaik.Architecture.Tests");
+            var start = new ProcessStartInfo(
+                "dotnet", ["exec", "--runtimeconfig", $"{tests}.runtimeconfig.json", "--depsfile", $"{tests}.deps.json", Assembly, "--urls", "http://127.0.0.1:0"])
+            {
+                WorkingDirectory = _root.FullName,
+                RedirectStandardOutput = true,
+            };
+            foreach (var (name, value) in variables)
+                start.Environment[name] = value;
+            var (process, url) = (new Process { StartInfo = start }, new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously));
+            process.OutputDataReceived += (_, line) =>
+            {
+                Output.Enqueue(line.Data ?? "");
+                if (line.Data is null)
+                    url.TrySetException(new InvalidOperationException(string.Join('\n', Output)));
+                else if (line.Data.Split("Now listening on: ") is [_, var address])
+                    url.TrySetResult(address);
+            };
+            process.Start();
+            _processes.Add(process);
+            process.BeginOutputReadLine();
+            return url.Task.WaitAsync(BusyMachine.Timeout);
+        }
+
+        /// <summary>Enqueues a job on one replica, and waits until another replica sees the row that the job writes.</summary>
+        public async Task RestockAsync(string writer, string reader)
+        {
+            using var response = await _http.PostAsync(new Uri($"{writer}/restock/apple"), null);
+            response.EnsureSuccessStatusCode();
+            await WaitForAsync($"{reader}/stock/apple", "100");
+        }
+
+        public async Task WaitForAsync(string url, string expected)
+        {
+            for (var waited = Stopwatch.StartNew(); ; await Task.Delay(100))
+            {
+                using var response = await _http.GetAsync(new Uri(url));
+                if (response.IsSuccessStatusCode && await response.Content.ReadAsStringAsync() == expected)
+                    return;
+                Assert.True(waited.Elapsed < BusyMachine.Timeout, $"{url}: {response.StatusCode}\n{string.Join('\n', Output.TakeLast(40))}");
+            }
+        }
+
+        public void Dispose()
+        {
+            foreach (var process in _processes)
+            {
+                process.Kill();
+                process.WaitForExit();
+                process.Dispose();
+            }
+
+            _http.Dispose();
+            _root.Delete(recursive: true);
+            File.Delete(Assembly);
+        }
+    }
+}
