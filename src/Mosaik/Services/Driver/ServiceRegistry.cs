@@ -69,8 +69,17 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
     /// <summary>Releases a handle, and closes the instance if this was the last handle.</summary>
     public async ValueTask ReleaseAsync(ServiceInstance instance)
     {
-        if (instance.HandleCount == 1)
-            await instance.BeforeLeavingAsync().ConfigureAwait(false);
+        lock (_lock)
+        {
+            if (instance.HandleCount > 1)
+            {
+                instance.HandleCount--;
+                return;
+            }
+        }
+
+        // The handle still counts during the final writes, so that another caller can open the instance in the meantime.
+        await instance.BeforeLeavingAsync().ConfigureAwait(false);
         ValueTask closing;
         lock (_lock)
         {
