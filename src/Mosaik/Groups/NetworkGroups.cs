@@ -306,6 +306,7 @@ public sealed class NetworkGroups
             instance.Readiness = new GroupReadiness(Context, instance);
             Context.Discovery.Driver.Readiness.Add(instance.Readiness);
             instance.Driver.Start();
+            Context.Budget.Changed?.Invoke(); // the group may be about to load a large state
             FirstJoined.TrySetResult();
             return instance;
         }

@@ -34,7 +34,7 @@ public sealed class CapacityTests(ITestOutputHelper output) : IAsyncDisposable
     public Task A_full_cluster_survives_a_replacement_and_a_crash()
     {
         _isShort = true;
-        return DrillAsync("table", isServerGc: false, valueBytes: 20_000);
+        return DrillAsync("table", isServerGc: true, valueBytes: 20_000);
     }
 
     [Theory(Explicit = true)]

@@ -23,6 +23,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private readonly Signal _signal = new(context.Scheduler, context.TimeProvider);
     private readonly HeapEstimator _heap = new();
+    private readonly HeapGuard? _guard = context.Budget is { Probe: SystemProbe probe, MemoryQuota: < Usage.Unlimited } ? new(probe.HeapLimit) : null;
     private readonly HashSet<string> _warned = [];
     private readonly GuardedGauge _used = context.Meter.CreateGauge<long>("mosaik.quota.used", "By", "Bytes that count against the memory or disk quota.");
     private readonly GuardedGauge _limit = context.Meter.CreateGauge<long>("mosaik.quota.limit", "By", "The memory or disk quota.");
@@ -64,6 +65,10 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
             // The node is stopping.
+        }
+        finally
+        {
+            _guard?.SetEnabled(false);
         }
     }
 
@@ -108,6 +113,8 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
     private void MeasureHeap(IResourceProbe probe, bool isLoading)
     {
+        // A node that uses little of the heap leaves garbage collection to the runtime.
+        _guard?.SetEnabled(Budget.Accounted + Budget.Incoming.Bytes + (isLoading ? Budget.FileBytes : 0) > probe.HeapLimit / 3);
         Budget.OnHeapMeasured(probe.HeapLimit, _heap.Update(probe.ReadHeap(), Budget.Accounted, isLoading));
 
         // Force a garbage collection if the application's own allocations have reduced the quota. A node that rejects writes allocates

@@ -63,6 +63,9 @@ internal sealed class NodeBudget
 
     public Usage Memory => new(Retained + Math.Min(Droppable, QuotaRules.MinSpare(MemoryLimit)), MemoryLimit);
 
+    /// <summary>The size of all files in the data directory.</summary>
+    public long FileBytes => Volatile.Read(ref _files);
+
     public Usage Disk => QuotaRules.Disk(Volatile.Read(ref _diskLimit), Stored.Bytes, Volatile.Read(ref _files));
 
     /// <summary>All bytes on the heap that the quota covers.</summary>

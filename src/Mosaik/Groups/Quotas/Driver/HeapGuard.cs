@@ -1,0 +1,57 @@
+using Mosaik.Groups.Quotas.Protocol;
+
+namespace Mosaik.Groups.Quotas.Driver;
+
+/// <summary>
+/// Polls the heap's size and starts the garbage collections that <see cref="HeapGuardCore"/> asks for. It has its own thread while it is
+/// enabled, because the thread pool is busy exactly when the heap grows fastest.
+/// </summary>
+internal sealed class HeapGuard(long heapLimit)
+{
+    private readonly HeapGuardCore _core = new(heapLimit);
+    private volatile Thread? _thread;
+
+    /// <summary>Starts or stops the thread. Calls must not overlap.</summary>
+    public void SetEnabled(bool isEnabled)
+    {
+        if (!isEnabled)
+            _thread = null;
+        else if (_thread is null)
+            (_thread = new Thread(Run) { IsBackground = true, Name = "Mosaik heap" }).UnsafeStart();
+    }
+
+    private static long GetHeapSize() => GC.GetTotalMemory(forceFullCollection: false);
+
+    private static long GetCommittedBytes()
+    {
+        try
+        {
+            return GC.GetGCMemoryInfo().TotalCommittedBytes;
+        }
+        catch (OutOfMemoryException)
+        {
+            return long.MaxValue; // The measurement allocates, so its failure shows that the heap is full.
+        }
+    }
+
+    private void Run()
+    {
+        while (_thread == Thread.CurrentThread)
+        {
+            if (_core.OnPolled(GetHeapSize()))
+                Collect();
+#pragma warning disable RS0030 // Only a node that measures its real process has a guard, so virtual time does not apply.
+            Thread.Sleep(_core.GetPollInterval(GetHeapSize()));
+#pragma warning restore RS0030
+        }
+    }
+
+    private void Collect()
+    {
+        GC.Collect(1);
+        if (!_core.OnYoungCollected(GetHeapSize(), GetCommittedBytes()))
+            return;
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        _core.OnFullyCollected(GetHeapSize());
+    }
+}

@@ -1,0 +1,41 @@
+namespace Mosaik.Groups.Quotas.Protocol;
+
+/// <summary>Decides when to collect garbage early, so that a nearly full heap never reaches its hard limit.</summary>
+/// <remarks>
+/// The garbage collector can let garbage grow up to the limit. It then has no memory left to compact the heap, and throws
+/// <see cref="OutOfMemoryException"/> although a third of the heap is garbage. This is frequent with server GC.
+/// </remarks>
+internal sealed class HeapGuardCore(long heapLimit)
+{
+    private const long MaxMarginBytes = 384 << 20, MaxAllocatedBytesPerMs = 8 << 20;
+
+    private readonly long _margin = Math.Min(heapLimit / 10 * 3, MaxMarginBytes);
+    private long _sizeAfterYoungCollection, _sizeAfterFullCollection;
+
+    // Requiring some growth between two collections prevents constant collecting when live objects fill the heap.
+    private long MinGrowth => _margin / 4;
+
+    /// <summary>Returns a delay that is too short for the process to fill the rest of the heap.</summary>
+    public TimeSpan GetPollInterval(long heapSize) => TimeSpan.FromMilliseconds(Math.Clamp((heapLimit - heapSize) / MaxAllocatedBytesPerMs, 10, 1000));
+
+    /// <summary>Records the heap's size, including garbage, and returns whether the young generations must be collected.</summary>
+    public bool OnPolled(long heapSize)
+    {
+        _sizeAfterYoungCollection = Math.Min(_sizeAfterYoungCollection, heapSize);
+        _sizeAfterFullCollection = Math.Min(_sizeAfterFullCollection, heapSize);
+        return heapSize > Math.Max(heapLimit - _margin, _sizeAfterYoungCollection + MinGrowth);
+    }
+
+    /// <summary>
+    /// Returns whether a full collection must follow. It is needed if the garbage is in the old generations, or if the garbage collector
+    /// keeps much free memory committed, because that memory also counts against the limit.
+    /// </summary>
+    public bool OnYoungCollected(long heapSize, long committedBytes)
+    {
+        _sizeAfterYoungCollection = heapSize;
+        return heapSize > Math.Max(heapLimit - _margin + MinGrowth, _sizeAfterFullCollection + MinGrowth)
+            || committedBytes > Math.Max(heapLimit - (_margin / 3), heapSize + (2 * MinGrowth));
+    }
+
+    public void OnFullyCollected(long heapSize) => _sizeAfterYoungCollection = _sizeAfterFullCollection = heapSize;
+}
