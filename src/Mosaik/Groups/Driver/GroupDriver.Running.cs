@@ -132,7 +132,8 @@ internal sealed partial class GroupDriver
             _core.Retire(_context.Now, _batches.Current);
     }
 
-    private void UpdateQuota() => Quota.Update(_core, LogBytes, _parts.Sync is { KeepsHistory: false }, Journal?.Bytes ?? 0);
+    private void UpdateQuota() =>
+        Quota.Update(_core, LogBytes, _parts.Sync is { KeepsHistory: false }, Journal?.Bytes ?? 0, Journal?.IsSavingSnapshot == true);
 
     private bool TryDrain(JournalDriver journal)
     {

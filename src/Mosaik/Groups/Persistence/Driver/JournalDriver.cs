@@ -68,6 +68,8 @@ internal sealed class JournalDriver
     /// <summary>The combined size of the newest snapshot and the log that follows it.</summary>
     public long Bytes => _journal?.Writer.Usage is { } usage ? usage.LogBytes + usage.SnapshotBytes : 0;
 
+    public bool IsSavingSnapshot => _journal?.Core.IsSavingSnapshot == true;
+
     /// <summary>
     /// Set if the stored log has lost a split-brain conflict. Its files are then renamed, and an empty journal is opened instead.
     /// </summary>

@@ -17,6 +17,8 @@ internal sealed partial class JournalCore
     // The size of all entries that were read or appended.
     private long _entryBytes;
 
+    public bool IsSavingSnapshot => _saver is not null;
+
     private bool MustSnapshot => _pending.NeedsSnapshot && _machine?.NeedsOldLog != true && !_applied.IsUnloaded;
 
     /// <summary>The size of the log at which a snapshot is due.</summary>

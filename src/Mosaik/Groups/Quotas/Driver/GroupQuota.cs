@@ -18,7 +18,7 @@ namespace Mosaik.Groups.Quotas.Driver;
 /// </param>
 internal sealed partial class GroupQuota(GroupContext context, ILargeState? machine)
 {
-    private long _state, _history, _stored, _incoming;
+    private long _state, _history, _stored, _incoming, _removed, _snapshotState;
     private volatile MemberUsage[] _members = [];
     private volatile GroupSuspension? _tooSmall;
     private volatile bool _isLoading = true;
@@ -40,13 +40,17 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     /// <summary>
     /// Records the current sizes. Runs at the end of each loop iteration, before completed calls release their reserved capacity.
     /// </summary>
-    public void Update(RaftCore core, long logBytes, bool isCompacted, long diskBytes)
+    public void Update(RaftCore core, long logBytes, bool isCompacted, long diskBytes, bool isSavingSnapshot)
     {
         (_isOnline, _isLoading, _isLearner) = (core.Online, core.IsCatchingUp, context.RequiresQuorum && !core.IsVoter);
         (_leader, _isUnloaded) = (core.Leader, core.IsUnloaded);
         var state = (machine?.StateBytes ?? 0) + (isCompacted ? 0 : logBytes);
         if (state != _state)
             context.Metrics.RecordStateSize(state);
+
+        // A snapshot references the state as it was when the snapshot began, so removed items stay on the heap until it is saved.
+        _snapshotState = isSavingSnapshot ? Math.Max(_snapshotState, state) : state;
+        Budget.Removed.Set(ref _removed, isSavingSnapshot ? Math.Min(_snapshotState, _removed + Math.Max(0, _state - state)) : 0);
 
         // A group that uses no quorum cannot trim its retained log to free memory, because the log is needed to merge data after a
         // partition.
@@ -61,6 +65,7 @@ internal sealed partial class GroupQuota(GroupContext context, ILargeState? mach
     public void Close()
     {
         Record(0, 0, 0);
+        Budget.Removed.Set(ref _removed, 0);
         Budget.Incoming.Set(ref _incoming, 0);
     }
 

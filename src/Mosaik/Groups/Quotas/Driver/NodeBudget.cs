@@ -18,7 +18,7 @@ internal sealed class NodeBudget
         _memoryLimit = MemoryQuota = memory?.Of(probe?.HeapLimit, QuotaRules.MaxHeapPercent)
             ?? (probe is null ? Usage.Unlimited : QuotaRules.DefaultMemoryQuota(probe.HeapLimit));
         _diskLimit = _diskSetting.Of(null, 100);
-        (State, History, Recomputable, Caches, Stored, Incoming) = (New(), New(), New(), New(), New(), New());
+        (State, History, Recomputable, Caches, Stored, Incoming, Removed) = (New(), New(), New(), New(), New(), New(), New());
 
         Tally New() => new(() => Changed?.Invoke());
     }
@@ -61,6 +61,9 @@ internal sealed class NodeBudget
     /// <summary>The size of the state that the groups still have to fetch from other members.</summary>
     public Tally Incoming { get; }
 
+    /// <summary>The size of removed items that unfinished snapshots still reference.</summary>
+    public Tally Removed { get; }
+
     public Usage Memory => new(Retained + Math.Min(Droppable, QuotaRules.MinSpare(MemoryLimit)), MemoryLimit);
 
     /// <summary>The size of all files in the data directory.</summary>
@@ -79,7 +82,7 @@ internal sealed class NodeBudget
 
     private long MemoryLimit => Volatile.Read(ref _memoryLimit);
 
-    private long Retained => QuotaRules.Retained(MemoryLimit, State.Bytes, History.Bytes);
+    private long Retained => QuotaRules.Retained(MemoryLimit, State.Bytes, History.Bytes) + QuotaRules.CountRemoved(MemoryLimit, Removed.Bytes);
 
     private long Droppable => Recomputable.Bytes + Caches.Bytes;
 

@@ -35,6 +35,12 @@ internal static class QuotaRules
     public static long Retained(long limit, long state, long history) => state + Math.Min(history, limit / 8);
 
     /// <summary>
+    /// Returns how many of the removed bytes that snapshots still reference count against the limit. One eighth of the limit is exempt, so
+    /// that writes can always resume immediately after a removal.
+    /// </summary>
+    public static long CountRemoved(long limit, long removed) => Math.Max(0, removed - (limit / 8));
+
+    /// <summary>
     /// Returns the minimum memory reserved for caches, retained logs and deserialized values, which otherwise shrink as the replicated data
     /// grows.
     /// </summary>
