@@ -9,27 +9,43 @@ namespace Mosaik.Hosting;
 public sealed partial class MosaikBuilder
 {
     /// <summary>Registers a durable <see cref="WorkQueue{T}"/> for background jobs or events. It requires <c>Mosaik:Replicas</c>.</summary>
+    /// <remarks>Each module can call this method with the same name. The calls share one queue, and their callbacks apply in order.</remarks>
     /// <typeparam name="T">The type of the jobs' payload.</typeparam>
     /// <param name="name">The name of the queue, which is also its service key.</param>
     /// <param name="configure">Changes the options, after the settings in <c>Mosaik:Collections:NAME</c> have been applied.</param>
     /// <returns>A builder that adds workers and recurring jobs to the queue.</returns>
     public WorkQueueBuilder<T> AddWorkQueue<T>(string name, Func<WorkQueueOptions, WorkQueueOptions>? configure = null)
     {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        if (!_registration.WorkQueues.TryGetValue(name, out var known))
+            _registration.WorkQueues.Add(name, known = RegisterWorkQueue<T>(name));
+        var registration = known as WorkQueueRegistration<T> ?? throw new InvalidOperationException(
+            $"The work queue \"{name}\" was added with two payload types. Use their common base class, and call AddHandler for each type.");
+        if (configure is not null)
+            registration.Configurations.Add(configure);
+        return new WorkQueueBuilder<T>(Services, registration);
+    }
+
+    private WorkQueueRegistration<T> RegisterWorkQueue<T>(string name)
+    {
         var registration = new WorkQueueRegistration<T>();
         Add("work queue", name, starter =>
         {
             var section = starter.Section.Section("Collections").Section(name);
             var options = Bind(starter, section, new WorkQueueOptions { Format = FormatOf(starter, section) }, "IgnoreLateWrites");
-            options = configure?.Invoke(options) ?? options;
+            options = registration.Configurations.Aggregate(options, static (current, configure) => configure(current) ?? current);
             options.Validate();
 
             // Declare the local workers' consumer groups when opening the queue, so that those groups also receive jobs that are enqueued
             // before the workers start.
-            var groups = options.ConsumerGroups.Union(registration.Workers.Select(static worker => worker.Options.ConsumerGroup), StringComparer.Ordinal);
-            return starter.Network.Jobs.WorkQueue<T>(name, options with { ConsumerGroups = [.. groups] });
+            var groups = options.ConsumerGroups.Union(registration.Handlers.Select(static handler => handler.Group), StringComparer.Ordinal);
+            var queue = starter.Network.Jobs.WorkQueue<T>(name, options with { ConsumerGroups = [.. groups] });
+            foreach (var source in registration.HeaderSources)
+                queue.HeaderSource += headers => source(starter.Services, headers);
+            return queue;
         });
         var component = _registration.Components[^1];
-        Services.AddSingleton<IHostedService>(provider => new WorkQueueService<T>(provider, component, registration));
-        return new WorkQueueBuilder<T>(Services, registration);
+        Services.AddSingleton<IHostedService>(provider => new WorkQueueService<T>(provider, _registration, component, registration));
+        return registration;
     }
 }

@@ -47,7 +47,7 @@ public sealed partial class MosaikBuilder
 
     /// <summary>
     /// Adds a singleton service that runs only on the leader of a group. A new instance is created in its own scope each time this node
-    /// becomes the leader, and is stopped when the node loses leadership.
+    /// becomes the leader, and is stopped when the node loses leadership. The service starts only when the node's data is ready.
     /// </summary>
     /// <remarks>
     /// <para>Set <c>Mosaik:Replicas</c> so that the leader needs a quorum. Without it the group uses <c>Safety.Available</c>, where every side
@@ -69,7 +69,7 @@ public sealed partial class MosaikBuilder
         var component = _registration.Components.FirstOrDefault(p => p.Leadership is not null && p.Name == group)
             ?? throw new ArgumentException(
                 $"No group named \"{group}\" is registered. Call AddGroup first.", nameof(group));
-        Services.TryAddKeyedSingleton(component, (provider, _) => new LeaderJobSupervisor(provider, component));
+        Services.TryAddKeyedSingleton(component, (provider, _) => new LeaderJobSupervisor(provider, _registration, component));
         Services.AddSingleton<IHostedService>(provider => new LeaderOnlyService(
             provider, component, typeof(TService).Name, static scope => ActivatorUtilities.CreateInstance<TService>(scope)));
         return this;

@@ -18,7 +18,7 @@ public static class MosaikServiceCollectionExtensions
     /// <remarks>
     /// <para>
     /// The options are read from the <c>Mosaik</c> configuration section. Startup does not wait for peers, relays or
-    /// DNS lookups.
+    /// DNS lookups. Each module can call this method. The calls share one node, and their callbacks apply in order.
     /// </para>
     /// <para>
     /// The method adds two health checks: <c>mosaik</c>, tagged <c>live</c>, and <c>mosaik-ready</c>, tagged
@@ -66,11 +66,11 @@ public static class MosaikServiceCollectionExtensions
     private static MosaikBuilder Add(IServiceCollection services, NodeRegistration registration)
     {
         ArgumentNullException.ThrowIfNull(services);
-        if (services.Any(s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration) && Equals(s.ServiceKey, registration.ServiceKey)))
+        var earlier = services.FirstOrDefault(s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration) && Equals(s.ServiceKey, registration.ServiceKey));
+        if (earlier?.KeyedImplementationInstance is NodeRegistration existing)
         {
-            throw new InvalidOperationException(registration.Key is null
-                ? "AddMosaik was called twice. Use AddKeyedMosaik to add more nodes to the same process."
-                : $"AddKeyedMosaik was called twice with the key \"{registration.Key}\".");
+            existing.Merge(registration);
+            return new MosaikBuilder(services, existing);
         }
 
         var first = services.FirstOrDefault(static s => s.IsKeyedService && s.ServiceType == typeof(NodeRegistration))?.KeyedImplementationInstance;

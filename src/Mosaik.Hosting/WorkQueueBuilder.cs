@@ -1,14 +1,15 @@
 using System.Diagnostics.CodeAnalysis;
-using Cronos;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Mosaik.Hosting.Driver;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Protocol.Schedules;
 using Mosaik.Networking;
+using Mosaik.Postcard;
 
 namespace Mosaik.Hosting;
 
-/// <summary>Adds workers and recurring jobs to a work queue. Returned by <see cref="MosaikBuilder.AddWorkQueue{T}"/>.</summary>
+/// <summary>Adds handlers, middleware and recurring jobs to a work queue. Returned by <see cref="MosaikBuilder.AddWorkQueue{T}"/>.</summary>
 /// <typeparam name="T">The type of the jobs' payload.</typeparam>
 public sealed class WorkQueueBuilder<T>
 {
@@ -18,7 +19,8 @@ public sealed class WorkQueueBuilder<T>
     internal WorkQueueBuilder(IServiceCollection services, WorkQueueRegistration<T> registration) => (_services, _registration) = (services, registration);
 
     /// <summary>
-    /// Runs a worker on every replica while the host is running. Each attempt to process a job has its own dependency injection scope.
+    /// Runs a worker on every ready replica. The worker receives all jobs whose type has no handler from <c>AddHandler</c>. Each attempt has
+    /// its own dependency injection scope.
     /// </summary>
     /// <typeparam name="TWorker">The handler. It is registered as a scoped service, unless it is already registered.</typeparam>
     /// <param name="concurrency">The maximum number of jobs that each replica runs concurrently.</param>
@@ -35,12 +37,74 @@ public sealed class WorkQueueBuilder<T>
         var options = new WorkerOptions { Concurrency = concurrency, ConsumerGroup = consumerGroup };
         options = configure?.Invoke(options) ?? options;
         options.Validate();
-        if (_registration.Workers.Exists(other => other.Options.ConsumerGroup == options.ConsumerGroup))
-            throw new InvalidOperationException(
-                $"The consumer group \"{options.ConsumerGroup}\" already has a worker, so {typeof(TWorker).Name} would receive only some of the jobs. "
-                + "Give each worker its own consumerGroup.");
         _services.TryAddScoped<TWorker>();
-        _registration.Workers.Add((options, static scope => scope.GetRequiredService<TWorker>()));
+        return Add(new(options.ConsumerGroup, typeof(T), typeof(TWorker), static (scope, job, stop) => scope.GetRequiredService<TWorker>().RunAsync(job, stop))
+        {
+            Options = options,
+        });
+    }
+
+    /// <summary>Adds the handler for one type of job. The handlers of a consumer group share one worker; see <see cref="ConfigureWorker"/>.</summary>
+    /// <remarks>
+    /// A named consumer group subscribes to the types of its handlers, if <typeparamref name="T"/> declares them with <c>JsonDerivedType</c>.
+    /// Otherwise a job without a handler is offered to other replicas for about an hour, and then becomes a dead letter.
+    /// </remarks>
+    /// <typeparam name="TJob">The class of the payload. The handler also receives derived classes that have no handler.</typeparam>
+    /// <typeparam name="THandler">The handler. It is registered as a scoped service, unless it is already registered.</typeparam>
+    /// <param name="configure">Changes the retry policy and the timeout for this type.</param>
+    /// <param name="consumerGroup">The consumer group. Use a separate group for each subscribing service.</param>
+    /// <returns>This builder.</returns>
+    /// <exception cref="InvalidOperationException">The consumer group already has a handler for the type, or the type is an interface.</exception>
+    public WorkQueueBuilder<T> AddHandler<TJob, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler>(
+        Func<WorkerOptions, WorkerOptions>? configure = null, string consumerGroup = "default")
+        where TJob : T
+        where THandler : class, IWorker<TJob>
+    {
+        ArgumentNullException.ThrowIfNull(consumerGroup);
+        OptionCheck.Name(consumerGroup, nameof(consumerGroup));
+        if (typeof(TJob).IsInterface && typeof(TJob) != typeof(T))
+            throw new InvalidOperationException($"The job type {typeof(TJob).DisplayName()} must be a class, because a payload can implement several interfaces.");
+        _services.TryAddScoped<THandler>();
+        return Add(new(consumerGroup, typeof(TJob), typeof(THandler), static (scope, job, stop) => scope.GetRequiredService<THandler>().RunAsync(job.Cast<TJob>(), stop))
+        {
+            Configure = configure,
+        });
+    }
+
+    /// <summary>Changes the options that all handlers of a consumer group share, such as the concurrency and the default retry policy.</summary>
+    /// <param name="configure">Changes the options. Several calls apply in order.</param>
+    /// <param name="consumerGroup">The consumer group.</param>
+    /// <returns>This builder.</returns>
+    public WorkQueueBuilder<T> ConfigureWorker(Func<WorkerOptions, WorkerOptions> configure, string consumerGroup = "default")
+    {
+        ArgumentNullException.ThrowIfNull(configure);
+        ArgumentNullException.ThrowIfNull(consumerGroup);
+        _registration.WorkerConfigurations.Add((consumerGroup, configure));
+        return this;
+    }
+
+    /// <summary>Adds middleware around all handlers of the queue. The first middleware is the outermost, and adding a type again has no effect.</summary>
+    /// <typeparam name="TMiddleware">The middleware. It is registered as a scoped service, unless it is already registered.</typeparam>
+    /// <returns>This builder.</returns>
+    public WorkQueueBuilder<T> AddMiddleware<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TMiddleware>()
+        where TMiddleware : class, IJobMiddleware<T>
+    {
+        _services.TryAddScoped<TMiddleware>();
+        if (!_registration.Middleware.Contains(typeof(TMiddleware)))
+            _registration.Middleware.Add(typeof(TMiddleware));
+        return this;
+    }
+
+    /// <summary>Adds headers, such as the current tenant, to the jobs and stored schedules that the application creates.</summary>
+    /// <param name="addHeaders">
+    /// Receives the root service provider and the headers. The callback runs in the caller's execution context, so it can use
+    /// <c>IHttpContextAccessor</c>. <see cref="JobOptions.Headers"/> overrides the values.
+    /// </param>
+    /// <returns>This builder.</returns>
+    public WorkQueueBuilder<T> AddHeaders(Action<IServiceProvider, IDictionary<string, string>> addHeaders)
+    {
+        ArgumentNullException.ThrowIfNull(addHeaders);
+        _registration.HeaderSources.Add(addHeaders);
         return this;
     }
 
@@ -52,31 +116,34 @@ public sealed class WorkQueueBuilder<T>
     /// <param name="timeZone">The time zone of the expression, or null for UTC.</param>
     /// <returns>This builder.</returns>
     /// <exception cref="ArgumentException">The expression is invalid or never occurs, or the name is already used.</exception>
-    public WorkQueueBuilder<T> AddRecurringJob(string name, string cron, Func<DateTimeOffset, T> createValue, TimeZoneInfo? timeZone = null)
+    public WorkQueueBuilder<T> AddRecurringJob(string name, string cron, Func<DateTimeOffset, T> createValue, TimeZoneInfo? timeZone = null) =>
+        AddRecurringJob(name, cron, createValue, timeZone, new ScheduleOptions());
+
+    /// <summary>Enqueues a job on a cron schedule, with policies for missed and overlapping runs.</summary>
+    /// <param name="name">The name of the recurring job, with up to 64 characters.</param>
+    /// <param name="cron">A cron expression with five fields, or with six fields if it starts with seconds.</param>
+    /// <param name="createValue">Creates the payload from the scheduled time. Several replicas may call it for the same occurrence.</param>
+    /// <param name="timeZone">The time zone of the expression, or null for UTC.</param>
+    /// <param name="options">The policies and headers.</param>
+    /// <returns>This builder.</returns>
+    /// <exception cref="ArgumentException">The expression is invalid or never occurs, or the name is already used.</exception>
+    public WorkQueueBuilder<T> AddRecurringJob(string name, string cron, Func<DateTimeOffset, T> createValue, TimeZoneInfo? timeZone, ScheduleOptions options)
     {
-        ArgumentNullException.ThrowIfNull(name);
-        ArgumentException.ThrowIfNullOrWhiteSpace(cron);
         ArgumentNullException.ThrowIfNull(createValue);
-        OptionCheck.Name(name, nameof(name));
-        var (expression, zone) = (Parse(cron), timeZone ?? TimeZoneInfo.Utc);
-        if (expression.GetNextOccurrence(DateTimeOffset.UnixEpoch, zone) is null)
-            throw new ArgumentException($"The cron expression \"{cron}\" never occurs. Check its day and month.", nameof(cron));
-        if (_registration.Schedules.Exists(other => other.Name == name))
+        ArgumentNullException.ThrowIfNull(options);
+        if (_registration.Schedules.Exists(other => other.Schedule.Name == name))
             throw new ArgumentException($"The recurring job \"{name}\" was added twice.", nameof(name));
-        _registration.Schedules.Add((name, (queue, stop) => queue.RecurAsync(name, $"{zone.Id} {cron}", after => expression.GetNextOccurrence(after, zone), createValue, stop)));
+        _registration.Schedules.Add((ScheduleDeclaration.Create(name, cron, timeZone, options), createValue));
         return this;
     }
 
-    private static CronExpression Parse(string cron)
+    private WorkQueueBuilder<T> Add(JobHandler<T> handler)
     {
-        try
-        {
-            var fields = cron.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries).Length;
-            return CronExpression.Parse(cron, fields == 6 ? CronFormat.IncludeSeconds : CronFormat.Standard);
-        }
-        catch (Exception error) when (error is FormatException or MissingSeedException)
-        {
-            throw new ArgumentException($"\"{cron}\" must be a cron expression with five or six fields, such as \"0 3 * * *\". {error.Message}", nameof(cron), error);
-        }
+        if (_registration.Handlers.Exists(other => other.Group == handler.Group && other.JobType == handler.JobType))
+            throw new InvalidOperationException(
+                $"The consumer group \"{handler.Group}\" already has a worker for {handler.JobType.DisplayName()}, so {handler.Service.Name} would receive only some of the jobs. "
+                + "Give each worker its own consumerGroup.");
+        _registration.Handlers.Add(handler);
+        return this;
     }
 }

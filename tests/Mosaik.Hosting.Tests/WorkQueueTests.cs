@@ -60,7 +60,7 @@ public sealed class WorkQueueTests
                 "stop" => Task.WhenAll(stop.CancelAsync(), Task.Delay(Timeout.Infinite, token)),
                 _ => Task.CompletedTask,
             },
-            null,
+            new() { DrainTimeout = TimeSpan.Zero },
             stop.Token);
 
         var process = await ended.Task.WaitAsync(BusyMachine.Timeout);
@@ -72,9 +72,9 @@ public sealed class WorkQueueTests
     }
 
     [Fact]
-    public async Task A_shutdown_returns_the_running_job()
+    public async Task A_shutdown_returns_the_job_that_outlasts_the_drain_timeout()
     {
-        await using var app = await StartAsync(static queue => queue.AddWorker<Worker>());
+        await using var app = await StartAsync(static queue => queue.AddWorker<Worker>(configure: static options => options with { DrainTimeout = TimeSpan.FromMilliseconds(50) }));
         var queue = app.Services.GetRequiredService<WorkQueue<string>>();
         await queue.EnqueueAsync("endless");
         await NextAsync();

@@ -3,7 +3,6 @@ using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
 using Mosaik.Cli.Groups;
-using Mosaik.Codecs.Json;
 using Mosaik.Groups;
 using Mosaik.Hosting.Settings;
 using Mosaik.Jobs;
@@ -13,32 +12,39 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Jobs;
 
-/// <summary><c>mosaik jobs</c>: inspects and exports work queues, requeues or removes dead letters, and removes consumer groups.</summary>
-internal static class JobsCommand
+/// <summary><c>mosaik jobs</c>: inspects, exports and manages work queues and their schedules.</summary>
+internal static partial class JobsCommand
 {
     private static readonly Argument<string> Queue = GroupCommands.NonEmptyArgument("QUEUE", "The name of the work queue.");
     private static readonly Argument<string> RetiredGroup = GroupCommands.NonEmptyArgument("GROUP", "The name of the consumer group.");
 
     private static readonly Argument<long[]> Numbers = new("JOB")
     {
-        Description = "The numbers of the dead letters, as 'jobs dead' prints them.",
+        Description = "The numbers of the jobs, as 'jobs dead' and 'jobs show' print them.",
         Arity = ArgumentArity.ZeroOrMore,
         CustomParser = static result => [.. result.Tokens.Select(static token => long.TryParse(token.Value, null, out var number) ? number : 0)],
     };
 
-    private static readonly Option<bool> All = new("--all") { Description = "Selects all dead letters." };
+    private static readonly Option<bool> All = new("--all") { Description = "Selects all jobs in the state." };
     private static readonly Option<string?> Group = new("--group") { HelpName = "NAME", Description = "The consumer group. Default: all groups." };
     private static readonly Option<int?> Limit = StreamOptions.Number("--limit", "The maximum number of jobs to print. Default: 100.", 1);
     private static readonly Option<TimeSpan?> Wait = NodeOptions.Timer("--wait", "The longest time to wait for the nodes and their data. Default: 15s.");
 
-    public static Command Create() => new("jobs", "Inspects work queues, and requeues or removes dead letters.")
+    public static Command Create() => new("jobs", "Inspects and manages work queues, their jobs and their schedules.")
     {
         List(),
         WithQueueAction(new("running", "Prints the running jobs of a queue, the longest-running first.") { Queue, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: false)),
         WithQueueAction(new("dead", "Prints the dead letters of a queue with their errors.") { Queue, Group, Limit }, static (node, queue, _) => PrintAsync(node, queue, isDead: true)),
         WithQueueAction(new("export", "Writes all jobs of a queue, including its dead letters, as JSON Lines.") { Queue, ItemExport.Target, StaleExport.From }, ExportAsync),
-        CreateDeadLetterCommand("requeue", "Runs dead letters again.", Verb.Requeue),
-        CreateDeadLetterCommand("remove", "Deletes dead letters.", Verb.Remove),
+        WithQueueAction(new("show", "Prints one page of the jobs in a state.") { Queue, ShownState, Group, Limit, After }, static (node, queue, _) => ShowAsync(node, queue)),
+        WithQueueAction(new("status", "Prints the job with an id.") { Queue, Id }, static (node, queue, _) => PrintStatusAsync(node, queue)),
+        WithQueueAction(new("cancel", "Cancels the job with an id, also while it is running.") { Queue, Id }, CancelAsync),
+        CreateSelectingCommand("requeue", "Runs dead letters again, or runs delayed jobs now.", Verb.Requeue, ["dead", "delayed"]),
+        CreateSelectingCommand("remove", "Deletes dead letters, or cancels jobs in another state. Use --all to purge.", Verb.Remove, ["dead", "delayed", "waiting", "running"]),
+        WithQueueAction(new("pause", "Stops assigning jobs to workers.") { Queue, Group }, static (node, queue, cancellation) => SetPausedAsync(node, queue, isPaused: true, cancellation)),
+        WithQueueAction(new("resume", "Assigns jobs to workers again.") { Queue, Group }, static (node, queue, cancellation) => SetPausedAsync(node, queue, isPaused: false, cancellation)),
+        WithQueueAction(new("limit", "Limits how many jobs each consumer group runs at a time across all nodes.") { Queue, Concurrency }, SetLimitAsync),
+        CreateSchedulesCommand(),
         WithQueueAction(new("remove-group", "Deletes a consumer group that has no workers, with all its jobs.") { Queue, RetiredGroup }, RemoveGroupAsync),
     };
 
@@ -59,18 +65,6 @@ internal static class JobsCommand
         var overview = await WatchOptions.SettleAsync(node, watcher, WaitOf(node), cancellation);
         await WriteAsync(node, JobsText.Queues(overview, node.Json), "no node reports a work queue");
         return ExitCode.Success;
-    }
-
-    private static Command CreateDeadLetterCommand(string name, string description, Verb verb)
-    {
-        var command = new Command(name, description) { Queue, Numbers, All, Group };
-        command.Validators.Add(static result =>
-        {
-            var numbers = result.GetValue(Numbers) ?? [];
-            if (result.GetValue(All) == numbers.Length > 0 || numbers.Any(static number => number <= 0))
-                result.AddError("give either the numbers of dead letters, as 'jobs dead' prints them, or --all");
-        });
-        return WithQueueAction(command, (node, queue, cancellation) => OperateAsync(node, queue, verb, cancellation));
     }
 
     private static Command WithQueueAction(Command command, Func<Node, JobDriver, CancellationToken, Task> run)
@@ -137,38 +131,32 @@ internal static class JobsCommand
     private static async Task PrintAsync(Node node, JobDriver queue, bool isDead)
     {
         var (limit, group) = (node.Parsed.GetValue(Limit) ?? 100, isDead ? RequireGroup(queue, node.Parsed.GetValue(Group)) : null);
-        var form = JsonForm.Of(queue.Identity.Type, "value", await queue.Group.GetPeerLayoutAsync());
         var rows = queue.Read(table => isDead ? JobReports.Dead(table, group, limit) : JobReports.Running(table, limit));
-        await WriteAsync(node, [.. rows.SelectMany(row => JobsText.Job(row, form, isDead, node.Json))], isDead ? "there are no dead letters" : "no job is running");
+        var jobs = rows.Select(row => new JobStatus(
+            isDead ? JobState.DeadLetter : JobState.Running, row.Group, row.Job with { DueAt = row.Since.ToUnixTimeMilliseconds() }, isDead ? null : row.Node, row.Error));
+        await PrintJobsAsync(node, queue, jobs, isDead ? "there are no dead letters" : "no job is running");
         if (rows.Length == limit)
             await node.Parsed.InvocationConfiguration.Error.WriteLineAsync("there may be more jobs; raise --limit to see them");
-    }
-
-    private static async Task OperateAsync(Node node, JobDriver queue, Verb verb, CancellationToken cancellation)
-    {
-        var group = RequireGroup(queue, node.Parsed.GetValue(Group)) ?? "";
-        long[] numbers = [.. (node.Parsed.GetValue(Numbers) ?? []).Distinct().DefaultIfEmpty()];
-        var counts = await Task.WhenAll(numbers.Select(number => queue.OperateAsync(new Operation(verb, group, number, ""), cancellation).AsTask()));
-        var (done, total) = (verb == Verb.Requeue ? "requeued" : "removed", (long)counts.Sum());
-        await WriteAsync(node, [node.Json ? JsonLine.Of((done, total)) : $"{done} {total} dead {(total == 1 ? "letter" : "letters")}"], "");
-        if (numbers.Where((number, i) => number > 0 && counts[i] == 0).ToList() is [_, ..] missing)
-            throw new ToolException($"no dead letter has the number {string.Join(" or ", missing)}; see 'mosaik jobs dead'");
     }
 
     private static async Task RemoveGroupAsync(Node node, JobDriver queue, CancellationToken cancellation)
     {
         var group = RequireGroup(queue, node.Parsed.GetRequiredValue(RetiredGroup)) ?? "";
+        await RunOrRefuseAsync(queue.OperateAsync(new Operation(Verb.RemoveGroup, group, 0, ""), cancellation));
+        if (queue.Read(table => table.FindGroup(group) is not null))
+            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
+    }
+
+    private static async Task<T> RunOrRefuseAsync<T>(ValueTask<T> call)
+    {
         try
         {
-            await queue.OperateAsync(new Operation(Verb.RemoveGroup, group, 0, ""), cancellation);
+            return await call;
         }
         catch (InvalidOperationException error)
         {
             throw new ToolException(error.Message);
         }
-
-        if (queue.Read(table => table.FindGroup(group) is not null))
-            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync("the group was emptied, but a node that lists it in ConsumerGroups has created it again");
     }
 
     private static string? RequireGroup(JobDriver queue, string? group)

@@ -1,8 +1,9 @@
 using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Nodes;
 using Mosaik.Cli.Watching;
 using Mosaik.Codecs.Json;
 using Mosaik.Jobs;
-using Mosaik.Jobs.Protocol;
 using Mosaik.Monitoring.Protocol.Presentation;
 using Mosaik.Monitoring.Protocol.Watching;
 using Mosaik.Quic;
@@ -32,25 +33,57 @@ internal static class JobsText
         return [.. table.Lines(int.MaxValue, int.MaxValue)];
     }
 
-    public static IEnumerable<string> Job(JobRow row, JsonForm form, bool isDead, bool isJson)
+    public static string FormatState(JobState state) => state == JobState.DeadLetter ? "dead" : JsonNamingPolicy.CamelCase.ConvertName(state.ToString());
+
+    public static IEnumerable<string> FormatJob(JobStatus job, JsonForm form, bool isJson)
     {
-        var (attempt, since, value) = (row.Job.CountAttempts() + (isDead ? 0L : 1), OverviewJson.TextOf(row.Since), form.ToJson(row.Payload.ToArray()));
-        var base64 = value is null ? Convert.ToBase64String(row.Payload) : null;
+        var (hasPayload, since) = (job.State <= JobState.DeadLetter, OverviewJson.TextOf(job.Time));
+        var value = hasPayload ? form.ToJson(job.Payload.ToArray()) : null;
+        var base64 = hasPayload && value is null ? Convert.ToBase64String(job.Payload) : null;
+        var headers = job.Headers.Count == 0 ? null : new JsonObject(job.Headers.Select(static header => KeyValuePair.Create(header.Key, (JsonNode?)header.Value))).ToJsonString();
         if (isJson)
         {
             var line = JsonLine.Of(
-                ("job", row.Job.Number), ("group", row.Group), ("id", row.Id), ("key", row.Key), ("attempt", attempt), ("since", since),
-                ("node", isDead ? null : row.Node), ("error", isDead ? row.Error : null), ("valueBase64", base64));
-            return [value is null ? line : $"{line[..^1]},\"value\":{value}}}"];
+                ("job", job.Number), ("group", job.ConsumerGroup), ("state", FormatState(job.State)), ("id", job.Id), ("key", job.Key), ("attempt", (long)job.Attempts),
+                ("since", since), ("node", job.Node), ("error", job.State == JobState.DeadLetter ? job.LastError ?? "" : job.LastError), ("valueBase64", base64));
+            return [line[..^1] + AddPrefix(",\"headers\":", headers) + AddPrefix(",\"value\":", value) + "}"];
         }
 
-        var head = string.Create(CultureInfo.InvariantCulture, $"job {row.Job.Number}  group {row.Group}  attempt {attempt}  {(isDead ? "failed at" : $"on {row.Node} since")} {since}");
-        string[] lines =
-        [
-            head + (row.Id is null ? "" : $"  id {row.Id}") + (row.Key is null ? "" : $"  key {row.Key}"),
-            $"  {value ?? $"base64:{base64}"}",
-            .. row.Error.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries).Select(static line => $"  {line}"),
-        ];
-        return lines.Select(static line => UntrustedText.SanitizeLine(line));
+        var phrase = job.State switch
+        {
+            JobState.DeadLetter => "failed at",
+            JobState.Running => $"on {job.Node} since",
+            JobState.Delayed => "delayed until",
+            JobState.Waiting => "waiting since",
+            _ => $"{FormatState(job.State)} at",
+        };
+        var head = string.Create(CultureInfo.InvariantCulture, $"job {job.Number}{AddPrefix("  group ", job.ConsumerGroup)}  attempt {job.Attempts}  {phrase} {since}");
+        string?[] details = [value, AddPrefix("base64:", base64), AddPrefix("headers ", headers), .. job.LastError?.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries) ?? []];
+        return details.OfType<string>().Select(static line => $"  {line}").Prepend(head + AddPrefix("  id ", job.Id) + AddPrefix("  key ", job.Key))
+            .Select(static line => UntrustedText.SanitizeLine(line));
     }
+
+    public static List<string> FormatSchedules(List<JobSchedule> schedules, bool isJson)
+    {
+        if (isJson || schedules.Count == 0)
+        {
+            return schedules.ConvertAll(static item => JsonLine.Of(
+                ("name", item.Name), ("cron", item.Cron), ("timeZone", item.TimeZone), ("declared", item.IsDeclared), ("paused", item.IsPaused),
+                ("missed", item.Missed.ToString()), ("overlap", item.Overlap.ToString()), ("lastRun", FormatTime(item.LastRun)), ("nextRun", FormatTime(item.NextRun))));
+        }
+
+        var table = new TextTable([("NAME", 0), ("CRON", 0), ("ZONE", 0), ("KIND", 0), ("LAST RUN", 0), ("NEXT RUN", 0)]);
+        foreach (var item in schedules)
+        {
+            var next = item.IsPaused ? "paused" : FormatTime(item.NextRun) ?? "unknown";
+            string[] cells = [item.Name, item.Cron, item.TimeZone, item.IsDeclared ? "declared" : "stored", FormatTime(item.LastRun) ?? "-", next];
+            table.Add([.. cells.Select(static cell => UntrustedText.SanitizeLine(cell))]);
+        }
+
+        return [.. table.Lines(int.MaxValue, int.MaxValue)];
+    }
+
+    private static string? FormatTime(DateTimeOffset? time) => time is { } known ? OverviewJson.TextOf(known) : null;
+
+    private static string? AddPrefix(string prefix, string? text) => text is null ? null : prefix + text;
 }

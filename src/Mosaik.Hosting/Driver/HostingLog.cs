@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>The hosting log messages, with event ids 7000–7099, 7204–7209 and 7830.</summary>
+/// <summary>The hosting log messages, with event ids 7000–7099, 7204–7209, 7830 and 9120.</summary>
 internal static partial class HostingLog
 {
     [LoggerMessage(7001, LogLevel.Warning,
@@ -41,6 +41,9 @@ internal static partial class HostingLog
 
     [LoggerMessage(7205, LogLevel.Warning, "The configuration entry {Key} {Problem}", EventName = "NearMiss")]
     public static partial void LikelyTypo(ILogger logger, string key, string problem);
+
+    [LoggerMessage(9120, LogLevel.Warning, "{Work} cannot start on this replica until its data is ready. {Reason}")]
+    public static partial void WorkDelayed(ILogger logger, string work, string reason);
 
     [LoggerMessage(7830, LogLevel.Error, "A worker of the work queue {Queue} has stopped, so this replica no longer processes its jobs. Fix the cause and restart the replica")]
     public static partial void WorkerStopped(ILogger logger, Exception error, string queue);

@@ -24,10 +24,11 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
     private readonly TimeSpan _shutdownTimeout = provider.ShutdownTimeout;
 
     /// <summary>Runs until <paramref name="stop"/> is canceled or the group stops. Never throws.</summary>
-    /// <param name="when">Provides awaitable conditions for the group's state, such as leadership.</param>
+    /// <param name="leadership">The leadership of the group.</param>
+    /// <param name="readiness">Reports whether the node's data is usable.</param>
     /// <param name="stop">Requests a graceful stop of the service.</param>
     /// <param name="abort">Signals that the time for a graceful stop has elapsed.</param>
-    public async Task RunAsync(GroupWhen when, CancellationToken stop, CancellationToken abort)
+    public async Task RunAsync(GroupLeadership leadership, DataReadiness readiness, CancellationToken stop, CancellationToken abort)
     {
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding); // host startup must not wait for the service
         var backoff = InitialBackoff;
@@ -35,9 +36,9 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
         {
             while (!stop.IsCancellationRequested)
             {
-                await when.IsLeader().WaitAsync(stop).ConfigureAwait(false);
+                await WaitUntilReadyLeaderAsync(leadership, readiness, stop).ConfigureAwait(false);
                 var startedAt = _time.GetTimestamp();
-                var failure = await RunInstanceAsync(when, stop, abort).ConfigureAwait(false);
+                var failure = await RunInstanceAsync(leadership.When, stop, abort).ConfigureAwait(false);
                 if (failure is null || _time.GetElapsedTime(startedAt) >= MaxBackoff)
                     backoff = InitialBackoff;
                 if (failure is null)
@@ -48,10 +49,29 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
                 backoff = backoff * 2 < MaxBackoff ? backoff * 2 : MaxBackoff;
             }
         }
-        catch (Exception error) when (error is OperationCanceledException or MosaikException)
+        catch (Exception error) when (error is OperationCanceledException or MosaikException or ObjectDisposedException)
         {
             if (!stop.IsCancellationRequested)
                 HostingLog.JobHasNoGroup(_logger, name, error.Message);
+        }
+    }
+
+    /// <summary>
+    /// A leader whose data stays unusable steps down, so that a broken release does not keep the service from the healthy replicas. The
+    /// wait grows, because all replicas may be waiting for the same data.
+    /// </summary>
+    private async Task WaitUntilReadyLeaderAsync(GroupLeadership leadership, DataReadiness readiness, CancellationToken stop)
+    {
+        for (var seconds = 10; ; seconds = Math.Min(2 * seconds, 60))
+        {
+            await leadership.When.IsLeader().WaitAsync(stop).ConfigureAwait(false);
+            var reason = await readiness.WaitAsync(TimeSpan.FromSeconds(seconds), stop).ConfigureAwait(false);
+            if (!leadership.When.IsLeader().IsMet)
+                continue;
+            if (reason is null)
+                return;
+            HostingLog.WorkDelayed(_logger, $"The leader-only service {name}", reason);
+            await leadership.StepDownAsync(stop).ConfigureAwait(false);
         }
     }
 

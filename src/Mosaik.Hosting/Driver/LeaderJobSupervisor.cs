@@ -6,7 +6,7 @@ namespace Mosaik.Hosting.Driver;
 /// Runs all leader-only services of one group. At shutdown, the services are stopped together and the node then steps down as leader.
 /// Another node can therefore take over while the rest of the host is still stopping.
 /// </summary>
-internal sealed class LeaderJobSupervisor(IServiceProvider provider, NodeComponent group) : IDisposable
+internal sealed class LeaderJobSupervisor(IServiceProvider provider, NodeRegistration node, NodeComponent group) : IDisposable
 {
     // The delays between attempts to step down. Without a delay, two hosts that are both shutting down would pass leadership back and
     // forth. That would block writes, because a group accepts no commands during a leadership transfer.
@@ -23,7 +23,7 @@ internal sealed class LeaderJobSupervisor(IServiceProvider provider, NodeCompone
     public void Start(LeaderJob job)
     {
         lock (_lock)
-            _work.Add(job.RunAsync(_leadership.When, _stop.Token, _abort.Token));
+            _work.Add(job.RunAsync(_leadership, new DataReadiness(provider, node), _stop.Token, _abort.Token));
     }
 
     /// <summary>Stops all jobs and then steps down.</summary>

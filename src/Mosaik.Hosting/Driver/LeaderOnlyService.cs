@@ -19,6 +19,8 @@ internal sealed class LeaderOnlyService(IServiceProvider provider, NodeComponent
     /// <inheritdoc/>
     public Task StartAsync(CancellationToken cancellationToken)
     {
+        if (provider.IsDesignTime)
+            return Task.CompletedTask;
         _supervisor = provider.GetRequiredKeyedService<LeaderJobSupervisor>(group);
         _supervisor.Start(new LeaderJob(provider, name, factory));
         return Task.CompletedTask;

@@ -12,6 +12,7 @@ namespace Mosaik.Hosting.Driver;
 internal sealed class NodeRegistration(string? key, string section, string? network, Func<NetworkOptions, NetworkOptions>? configure)
 {
     private readonly List<NodeComponent> _components = [];
+    private readonly List<Func<NetworkOptions, NetworkOptions>?> _callbacks = [configure];
 
     public string? Key => key;
 
@@ -20,7 +21,10 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
 
     public string Section => section;
 
-    public string? Network => network;
+    public string? Network { get; private set; } = network;
+
+    /// <summary>The registration of each work queue by name.</summary>
+    public Dictionary<string, object> WorkQueues { get; } = new(StringComparer.Ordinal);
 
     /// <summary>Whether <c>AddMosaikCluster</c> was called. Any module may call that method, so the value is final only when the host is built.</summary>
     public bool IsCluster { get; set; }
@@ -39,8 +43,18 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
     /// <summary>The serialization format passed to <c>UseFormat</c>, or null to use the format from the configuration.</summary>
     public DatumFormat? Format { get; set; }
 
-    /// <summary>Applies the application's callback to <paramref name="options"/>.</summary>
-    public NetworkOptions Configure(NetworkOptions options) => configure?.Invoke(options) ?? options;
+    /// <summary>Applies the application's callbacks to <paramref name="options"/>.</summary>
+    public NetworkOptions Configure(NetworkOptions options) => _callbacks.Aggregate(options, static (current, callback) => callback?.Invoke(current) ?? current);
+
+    /// <summary>Adds the network name and the callback of another module's registration of the same node.</summary>
+    public void Merge(NodeRegistration other)
+    {
+        if (Network is not null && other.Network is not null && Network != other.Network)
+            throw new InvalidOperationException(
+                "The same node was added twice with different network names. Omit the name in one call, or use AddKeyedMosaik with a new key to add another node.");
+        Network ??= other.Network;
+        _callbacks.AddRange(other._callbacks);
+    }
 
     public Network ResolveNetwork(IServiceProvider provider) =>
         key is null ? provider.GetRequiredService<Network>() : provider.GetRequiredKeyedService<Network>(key);

@@ -5,9 +5,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Hosting.Driver;
 
-/// <summary>Runs the workers and recurring jobs of one queue.</summary>
-internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeComponent component, WorkQueueRegistration<T> registration) : EagerBackgroundService, IHostedLifecycleService
+/// <summary>Runs the workers of one queue, and declares its recurring jobs.</summary>
+internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistration node, NodeComponent component, WorkQueueRegistration<T> registration)
+    : EagerBackgroundService, IHostedLifecycleService
 {
+    private readonly List<HostedWorker<T>> _workers = [];
+    private WorkQueue<T>? _queue;
+
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public override Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
@@ -18,53 +22,72 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeCompone
     /// </summary>
     public async Task StartedAsync(CancellationToken cancellationToken)
     {
-        // Resolve each worker once, so that a missing dependency fails the startup. Otherwise every queued job would fail and become a dead
-        // letter.
+        if (provider.IsDesignTime)
+            return;
+        var groups = registration.Handlers.Select(static handler => handler.Group).Distinct(StringComparer.Ordinal).ToList();
+        if (groups.Count > 0 && registration.WorkerConfigurations.Find(item => !groups.Contains(item.Group)).Group is { } unknown)
+            throw new InvalidOperationException($"ConfigureWorker names the consumer group \"{unknown}\", which has no handler in the {component}. Pass the consumerGroup of the handlers.");
+        _workers.AddRange(groups.Select(group => new HostedWorker<T>(provider, registration, group)));
+
+        // Resolve each handler once, so that a missing dependency fails the startup. Otherwise every queued job would fail and become a
+        // dead letter.
         var scope = provider.CreateAsyncScope();
         await using (scope.ConfigureAwait(false))
-            registration.Workers.ForEach(worker => worker.Resolve(scope.ServiceProvider));
+        {
+            foreach (var type in registration.Middleware.Concat(registration.Handlers.Select(static handler => handler.Service)))
+                scope.ServiceProvider.GetRequiredService(type);
+        }
+
         await base.StartAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Cancels the job handlers early, before the web server drains its requests. The host's later call to <c>StopAsync</c> waits for the
-    /// handlers to finish.
-    /// </summary>
-    public Task StoppingAsync(CancellationToken cancellationToken) => StopAsync(new CancellationToken(canceled: true));
+    /// <summary>Stops taking jobs early, so that the running jobs and the web server's requests drain concurrently.</summary>
+    public Task StoppingAsync(CancellationToken cancellationToken) => base.StopAsync(new CancellationToken(canceled: true));
+
+    /// <summary>Waits for the running jobs. If the host stops waiting first, their handlers are canceled.</summary>
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await base.StopAsync(cancellationToken).ConfigureAwait(false);
+        _queue?.Driver.LimitDraining(_queue, TimeSpan.Zero);
+    }
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    protected override Task ExecuteAsync(CancellationToken stoppingToken)
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        var queue = (WorkQueue<T>)component.Open(provider);
-        var workers = registration.Workers.Select(worker => queue.ProcessAsync((job, stop) => RunAsync(worker.Resolve, job, stop), worker.Options, stoppingToken));
-        return Task.WhenAll(workers.Concat(registration.Schedules.Select(schedule => schedule.RunAsync(queue, stoppingToken))).Select(ObserveAsync));
+        var queue = _queue = (WorkQueue<T>)component.Open(provider);
+        try
+        {
+            // A release that never becomes ready must not even register, because its subscriptions and schedules would take effect.
+            while (await new DataReadiness(provider, node).WaitAsync(TimeSpan.FromMinutes(1), stoppingToken).ConfigureAwait(false) is { } reason)
+            {
+                if (_workers.Count + registration.Schedules.Count > 0)
+                    HostingLog.WorkDelayed(provider.Logger, $"The workers and schedules of the {component}", reason);
+            }
+        }
+        catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
+        {
+            return;
+        }
+
+        // One program often runs as a web role and as a worker role. The web role must not remove the schedules of the worker role.
+        var application = provider.GetService<IHostEnvironment>()?.ApplicationName ?? "";
+        queue.DeclareSchedules(_workers.Count > 0 ? application + "/workers" : application, registration.Schedules);
+        if (_workers.Exists(static worker => worker.Options is { ConsumerGroup: WorkerOptions.DefaultGroup, IsSharedByApplications: false }))
+            queue.Driver.AnnounceApplication(application);
+        _ = stoppingToken.Register(() => queue.DeclareSchedules(application: null));
+        await Task.WhenAll(_workers.Select(worker => RunAsync(queue, worker, stoppingToken))).ConfigureAwait(false);
     }
 
-    private async Task RunAsync(Func<IServiceProvider, IWorker<T>> resolve, Job<T> job, CancellationToken stop)
-    {
-        var scope = provider.CreateAsyncScope();
-        await using (scope.ConfigureAwait(false))
-            await resolve(scope.ServiceProvider).RunAsync(job, stop).ConfigureAwait(false);
-    }
-
-    private async Task ObserveAsync(Task work)
+    private async Task RunAsync(WorkQueue<T> queue, HostedWorker<T> worker, CancellationToken stoppingToken)
     {
         try
         {
-            await work.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+            await queue.RunWorkerAsync(worker.FindRoute, worker.Options, stoppingToken).ConfigureAwait(false);
         }
         catch (Exception error) when (error is MosaikException or InvalidOperationException)
         {
             HostingLog.WorkerStopped(provider.Logger, error, component.Name);
         }
     }
-}
-
-/// <summary>The workers and recurring jobs that the application has registered for a queue.</summary>
-internal sealed class WorkQueueRegistration<T>
-{
-    public List<(WorkerOptions Options, Func<IServiceProvider, IWorker<T>> Resolve)> Workers { get; } = [];
-
-    public List<(string Name, Func<WorkQueue<T>, CancellationToken, Task> RunAsync)> Schedules { get; } = [];
 }

@@ -10,8 +10,9 @@ public interface IWorker<T>
     /// </summary>
     /// <param name="job">The job.</param>
     /// <param name="cancellationToken">
-    /// Canceled when the worker stops, or when this process can no longer renew its lease on its jobs. Throw an exception to return an
-    /// unfinished job to the queue. If the handler returns normally, the job is treated as completed, even after cancellation.
+    /// Canceled when the drain timeout of a stopping worker or the attempt's timeout expires, when the job is canceled, or when this
+    /// process can no longer renew its lease. A handler that returns after the cancellation has not completed its job, unless the handler
+    /// has called <see cref="Job{T}.CompleteAsync"/>.
     /// </param>
     /// <returns>A task that represents the work.</returns>
     Task RunAsync(Job<T> job, CancellationToken cancellationToken);

@@ -1,3 +1,4 @@
+using System.Collections.ObjectModel;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
 
@@ -32,6 +33,13 @@ public sealed class Job<T>
     /// <summary>Gets the job's <see cref="JobOptions.Key"/>, or null. The key of a recurring job is its name.</summary>
     public string? Key { get; init; }
 
+    /// <summary>Gets the job's <see cref="JobOptions.Headers"/>. The dictionary is empty if the job has no headers.</summary>
+    public IReadOnlyDictionary<string, string> Headers
+    {
+        get => field ??= _execution is null ? ReadOnlyDictionary<string, string>.Empty : new JobBody(_execution.Job.Body).ReadHeaders();
+        init;
+    }
+
     /// <summary>
     /// Gets the one-based number of this attempt. An exception or a crash increases the number; an interruption by a graceful shutdown does
     /// not.
@@ -48,7 +56,7 @@ public sealed class Job<T>
     /// <summary>
     /// Completes the job immediately, and waits until a quorum has recorded the completion. Most handlers simply return instead.
     /// </summary>
-    /// <returns>True if the result was recorded. False if this process has lost its lease, in which case the job may run again.</returns>
+    /// <returns>True if the result was recorded. False if this process has lost its lease or abandoned the attempt, in which case the job may run again.</returns>
     /// <exception cref="InvalidOperationException">The job already has a result.</exception>
     public ValueTask<bool> CompleteAsync() => _execution?.SettleAsync(Outcome.Completed) ?? new(true);
 
@@ -69,4 +77,8 @@ public sealed class Job<T>
         ArgumentNullException.ThrowIfNull(reason);
         return _execution?.SettleAsync(Outcome.Dead, error: reason) ?? new(true);
     }
+
+    /// <summary>Returns the same attempt with the payload's actual type.</summary>
+    internal Job<TJob> Cast<TJob>()
+        where TJob : T => new(_execution!, (TJob)Value!); // only delivered jobs are routed, and the route matches the payload
 }

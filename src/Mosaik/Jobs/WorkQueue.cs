@@ -39,6 +39,9 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
 
     internal JobDriver Driver => _instance.Driver;
 
+    /// <summary>Adds headers from the caller's context, such as the tenant, to each new job. The .NET host sets this property.</summary>
+    internal Action<IDictionary<string, string>>? HeaderSource { get; set; }
+
     private JobDriver OpenDriver => Volatile.Read(ref _isDisposed) == 0 ? Driver : throw new ObjectDisposedException($"Work queue \"{Name}\"");
 
     /// <summary>Enqueues a job. The task completes when a quorum has stored it. A failover never duplicates the job.</summary>
@@ -57,7 +60,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         Exception? failure = null;
         try
         {
-            var (body, delayMs, details) = PrepareJob(value, options, span ?? Activity.Current);
+            var (body, delayMs, details) = PrepareJob(value, AddAmbientHeaders(options), span ?? Activity.Current);
             var job = new NewJob(body, delayMs, null);
             var reply = OpenDriver.Group.Quota.AdmitAsync(
                 Driver.Read(table => table.BytesOf(job, details.Type)), (Driver, job, details, cancellationToken),
@@ -72,32 +75,6 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
         finally
         {
             Driver.Telemetry.EndSend(span, startedAt, failure);
-        }
-    }
-
-    /// <summary>Runs a worker on this node until it is canceled or this handle is disposed.</summary>
-    /// <param name="handler">Processes a job, as described for <see cref="IWorker{T}.RunAsync"/>.</param>
-    /// <param name="options">The consumer group, concurrency and retry settings, or null for the defaults.</param>
-    /// <param name="cancellationToken">Stops the worker. Running handlers are canceled, and their jobs go to other workers.</param>
-    /// <returns>A task that completes when all handlers have returned. Cancellation completes it normally.</returns>
-    /// <exception cref="InvalidOperationException">This node already has a worker in the consumer group, or the queue has too many groups.</exception>
-    /// <exception cref="MosaikException">The queue has failed on this node, for example because of a disk error.</exception>
-    public Task ProcessAsync(Func<Job<T>, CancellationToken, Task> handler, WorkerOptions? options = null, CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(handler);
-        (options ??= new WorkerOptions()).Validate();
-        return RunAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler) { Owner = this });
-
-        async Task RunAsync(JobWorker worker)
-        {
-            using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closing.Token);
-            await OpenDriver.ProcessAsync(worker, stop.Token).ConfigureAwait(false);
-        }
-
-        Func<CancellationToken, Task> Prepare(JobExecution execution)
-        {
-            var job = new Job<T>(execution, _values.Decode(new JobBody(execution.Job.Body).Payload, execution.Job.Number));
-            return stop => handler(job, stop);
         }
     }
 
@@ -144,7 +121,7 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     }
 
     /// <summary>
-    /// Stops the workers started by this handle, and waits up to five seconds for them to return their jobs to the queue. If this is the
+    /// Stops the workers started by this handle, and waits up to five seconds for them to finish or return their jobs. If this is the
     /// node's last handle, the node then leaves the queue's Raft group.
     /// </summary>
     /// <returns>A task that completes when the handle is closed.</returns>
@@ -159,20 +136,23 @@ public sealed partial class WorkQueue<T> : IAsyncDisposable, IDisposable
     /// <summary>Blocks on <see cref="DisposeAsync"/>, for service providers that are disposed synchronously.</summary>
     void IDisposable.Dispose() => NodeWork.Block(() => DisposeAsync().AsTask());
 
-    /// <summary>
-    /// Enqueues a job on a schedule until the token is canceled. The name is used as the ordering key, so that runs never overlap.
-    /// </summary>
-    internal Task RecurAsync(
-        string name, string definition, Func<DateTimeOffset, DateTimeOffset?> nextAfter, Func<DateTimeOffset, T> valueOf, CancellationToken cancellationToken) =>
-        new RecurringJob(Driver, name, JobText.Shorten(definition, JobLimits.TextLength), nextAfter, at => JobBody.Encode(Encode(valueOf(at)), key: name))
-            .RunAsync(cancellationToken);
-
     /// <summary>Serializes a job for an outbox. Throws if the job could never fit into the queue, because such a job would block the outbox.</summary>
     internal byte[] EncodeJob(T value, JobOptions? options)
     {
-        var job = PrepareJob(value, options, Activity.Current);
+        var job = PrepareJob(value, AddAmbientHeaders(options), Activity.Current);
         var limit = Driver.Read(table => table.GetMaxJobBytes(job.Details.Type, Driver.Options.MaxBytes - JobIds.BytesOf(options?.Id) - table.Receipts.Bytes));
         return job.Body.Length <= limit ? job.Encode() : throw new DatumTooLargeException(job.Body.Length, (int)Math.Max(0, limit), nameof(WorkQueueOptions.MaxBytes));
+    }
+
+    private JobOptions? AddAmbientHeaders(JobOptions? options)
+    {
+        if (HeaderSource is null)
+            return options;
+        Dictionary<string, string> headers = new(StringComparer.Ordinal);
+        HeaderSource(headers);
+        foreach (var (name, value) in options?.Headers?.AsEnumerable() ?? [])
+            headers[name] = value;
+        return headers.Count == 0 ? options : (options ?? new()) with { Headers = headers };
     }
 
     private PreparedJob PrepareJob(T value, JobOptions? options, Activity? span)

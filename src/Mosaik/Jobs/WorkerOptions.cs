@@ -6,11 +6,19 @@ namespace Mosaik.Jobs;
 /// <summary>The options of a worker. They may differ between nodes, and apply to the attempts that this worker runs.</summary>
 public sealed record WorkerOptions
 {
+    internal const string DefaultGroup = "default";
+
     /// <summary>
     /// The consumer group of the worker. Each group receives every job, and the workers within a group compete for the jobs. The default is
     /// <c>default</c>.
     /// </summary>
-    public string ConsumerGroup { get; init; } = "default";
+    public string ConsumerGroup { get; init; } = DefaultGroup;
+
+    /// <summary>
+    /// Whether different applications intentionally compete in the group <c>default</c>. If false (the default), the status is degraded
+    /// while .NET hosts with different application names have a worker in that group, because each application then misses jobs.
+    /// </summary>
+    public bool IsSharedByApplications { get; init; }
 
     /// <summary>
     /// The job types (see <see cref="JobOptions.Type"/>) to which the consumer group subscribes, up to 256. The group receives the types of
@@ -50,6 +58,21 @@ public sealed record WorkerOptions
     /// <summary>The longest delay before a retry. The default is 1 hour.</summary>
     public TimeSpan MaxRetryDelay { get; init; } = TimeSpan.FromHours(1);
 
+    /// <summary>Whether a job is deleted after its last failed attempt, instead of becoming a dead letter. The default is false.</summary>
+    public bool DiscardsFailedJobs { get; init; }
+
+    /// <summary>
+    /// The time limit of an attempt, up to 30 days. The handler is then canceled, and the attempt fails. If the handler ignores the
+    /// cancellation for 5 s, the job is retried while that handler keeps running. Null (the default) means no limit.
+    /// </summary>
+    public TimeSpan? Timeout { get; init; }
+
+    /// <summary>
+    /// How long running jobs may continue when the worker stops, before they are canceled. Null (the default) means half of the .NET
+    /// host's shutdown timeout, or 2 s without a host. Disposing the queue allows at most 2 s.
+    /// </summary>
+    public TimeSpan? DrainTimeout { get; init; }
+
     /// <summary>Validates the options.</summary>
     /// <exception cref="MosaikConfigurationException">An option is invalid. <c>Property</c> has its name.</exception>
     public void Validate()
@@ -66,13 +89,15 @@ public sealed record WorkerOptions
         OptionCheck.Within(Concurrency, 1, JobLimits.Concurrency);
         OptionCheck.AtLeast(MaxAttempts, 1);
         OptionCheck.AtLeast(MaxCrashes, JobTableCore.SuspectCrashes + 1);
+        OptionCheck.Require(Timeout?.TotalDays is null or (> 0 and <= 30), nameof(Timeout), "must be null, or positive and at most 30 days");
+        OptionCheck.Require(DrainTimeout?.TotalDays is null or (>= 0 and <= 30), nameof(DrainTimeout), "must be null, or between zero and 30 days");
         OptionCheck.NotNegative(RetryDelay);
         OptionCheck.PositiveUpTo(365, MaxRetryDelay);
         OptionCheck.Require(RetryDelay <= MaxRetryDelay, nameof(RetryDelay), $"must be at most {nameof(MaxRetryDelay)}");
     }
 
     /// <summary>Returns null if the worker uses no setting that requires feature level 2.</summary>
-    internal Subscription? CreateSubscription() => this is { Types.Count: 0, MaxBytes: null, DeadLetterRetention: null }
+    internal Subscription? CreateSubscription() => this is { Types.Count: 0, MaxBytes: null, DeadLetterRetention: null, DiscardsFailedJobs: false }
         ? null
         : new(ConsumerGroup, [.. Types], MaxBytes ?? 0, (long)(DeadLetterRetention?.TotalMilliseconds ?? 0));
 }

@@ -50,6 +50,36 @@ public sealed class JobsCommandTests
             ["jobs", .. words, "-n", "jobs", "-l", "127.0.0.1:0", "-p", $"{node.Local.Id}@{node.Local.Address.EndPoints.First()}", "--wait", "100s"]);
     }
 
+    [Fact]
+    public async Task Jobs_and_schedules_are_listed_and_controlled()
+    {
+        await using var node = await Network.StartAsync("jobs", new NetworkOptions { Replicas = 1, BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)] });
+        await using var queue = node.Jobs.WorkQueue<Mail>("mails", new() { WriteTimeout = BusyMachine.Timeout });
+        foreach (var to in (string[])["ann", "bob", "cy"])
+            await queue.EnqueueAsync(new Mail(to), new() { Id = to, Delay = TimeSpan.FromDays(1), Headers = new Dictionary<string, string> { ["tenant"] = to } });
+        await queue.SetScheduleAsync("tenant/7", "0 6 29 2 *", new Mail("all"));
+
+        var token = (await RunAsync("show", "mails", "delayed", "--limit", "2")).Errors.Split("--after ")[1].Split()[0];
+        var last = JsonElement.Parse((await RunAsync("show", "mails", "delayed", "--after", token, "--json")).Output);
+        Assert.Equal("cy", last.GetProperty("headers").GetProperty("tenant").GetString());
+        Assert.Equal("requeued 1 delayed job\n", (await RunAsync("requeue", "mails", "--id", "ann", "--state", "delayed")).Output);
+        await RunAsync("cancel", "mails", "bob");
+        Assert.Contains("canceled at", (await RunAsync("status", "mails", "bob")).Output, StringComparison.Ordinal);
+        Assert.Equal("removed 1 waiting job\n", (await RunAsync("remove", "mails", "--all", "--state", "waiting")).Output);
+        Assert.Contains("not recognized", (await RunAsync("remove", "mails", "--all", "--state", "completed")).Errors, StringComparison.Ordinal);
+        await RunAsync("pause", "mails");
+        await RunAsync("limit", "mails", "3");
+        Assert.True(queue.GetStatistics() is { IsPaused: true, ConcurrencyLimit: 3 });
+
+        await RunAsync("schedules", "pause", "mails", "tenant/7");
+        Assert.Matches("tenant/7 .* stored .* paused", (await RunAsync("schedules", "list", "mails")).Output);
+        await RunAsync("schedules", "remove", "mails", "tenant/7");
+        Assert.Contains("has no schedule", (await RunAsync("schedules", "trigger", "mails", "tenant/7")).Errors, StringComparison.Ordinal);
+
+        Task<ToolCall> RunAsync(params string[] words) => ToolCall.RunAsync(
+            ["jobs", .. words, "-n", "jobs", "-l", "127.0.0.1:0", "-p", $"{node.Local.Id}@{node.Local.Address.EndPoints.First()}", "--wait", "100s"]);
+    }
+
     [Theory, InlineData(false), InlineData(true)]
     public async Task A_queue_is_exported_from_the_leader_a_member_and_a_directory(bool isPostcard)
     {

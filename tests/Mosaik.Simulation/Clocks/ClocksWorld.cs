@@ -3,6 +3,7 @@ using Mosaik.Collections;
 using Mosaik.Discovery;
 using Mosaik.DistributedLock;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Protocol.Schedules;
 using Mosaik.Quic;
 using Mosaik.Simulation.Deployments;
 using Mosaik.Testing;
@@ -182,14 +183,12 @@ internal sealed class ClocksWorld(ulong seed, RunOptions options) : NodeWorld(se
             var pod = new Pod(NameOf(i), network, clock, disk);
             _pods.Add(pod);
             _ = Spawn("a worker", () => pod.Queue.ProcessAsync(HandleAsync, new WorkerOptions { Concurrency = 4 }));
-            _ = Spawn("a schedule", () => pod.Queue.RecurAsync("tick", "every 5 s", NextAfter, static at => at.ToUnixTimeSeconds(), CancellationToken.None));
+            pod.Queue.DeclareSchedules("clocks", (ScheduleDeclaration.Create("tick", $"*/{PeriodSeconds} * * * * *"), static at => at.ToUnixTimeSeconds()));
         }
 
         await UntilAsync(
             () => _pods.TrueForAll(static pod => pod.Network.CheckReadiness().IsReady && Array.TrueForAll(pod.Network.Groups.Drivers, static group => group.Status.Current.Core.IsOnline)),
             90, "replicas become ready", "all groups are online", TimeSpan.FromSeconds(1));
-
-        static DateTimeOffset? NextAfter(DateTimeOffset time) => DateTimeOffset.FromUnixTimeSeconds(((time.ToUnixTimeSeconds() / PeriodSeconds) + 1) * PeriodSeconds);
     }
 
     private Task HandleAsync(Job<long> job, CancellationToken stop)

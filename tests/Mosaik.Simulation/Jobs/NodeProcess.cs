@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Protocol.Schedules;
 using Mosaik.Primitives;
 using Mosaik.Simulation.Deployments;
 using Mosaik.Simulation.Groups;
@@ -13,7 +14,6 @@ internal sealed class NodeProcess : IJobProcess, IAsyncDisposable
     private readonly NodesWorld _world;
     private readonly JobPod _pod;
     private readonly NodeProcessor _processor;
-    private readonly CancellationTokenSource _recurring = new();
     private readonly Task _work;
     private TimeSpan _resumedAt = TimeSpan.MinValue;
     private bool _hasCrashed;
@@ -32,7 +32,7 @@ internal sealed class NodeProcess : IJobProcess, IAsyncDisposable
         var options = new WorkerOptions { Concurrency = Concurrency, MaxAttempts = JobLedger.MaxAttempts, MaxCrashes = 3, RetryDelay = TimeSpan.FromMilliseconds(100) };
         _work = Task.WhenAll(world.Ledger.Groups.Select(group => Queue.ProcessAsync((job, stop) => HandleAsync(group, job, stop), options with { ConsumerGroup = group })));
         if (!world.IsQuiet)
-            _ = world.Spawn("the recurring job", RecurAsync);
+            Queue.DeclareSchedules("jobs", (ScheduleDeclaration.Create("recurring", "*/3 * * * * *"), static at => new Payload((int)-at.ToUnixTimeSeconds(), "")));
     }
 
     public Network Network { get; }
@@ -45,7 +45,7 @@ internal sealed class NodeProcess : IJobProcess, IAsyncDisposable
 
     public override string ToString() => $"n{_pod.Index}";
 
-    public void StopRecurring() => _recurring.Cancel();
+    public void StopRecurring() => Queue.DeclareSchedules(application: null);
 
     public void Crash()
     {
@@ -83,24 +83,6 @@ internal sealed class NodeProcess : IJobProcess, IAsyncDisposable
         await Queue.DisposeAsync();
         await Network.DisposeAsync();
         await _work.ConfigureAwait(_hasCrashed ? ConfigureAwaitOptions.SuppressThrowing : ConfigureAwaitOptions.None);
-        _recurring.Dispose();
-    }
-
-    private async Task RecurAsync()
-    {
-        try
-        {
-            if (!_recurring.IsCancellationRequested)
-            {
-                await Queue.RecurAsync(
-                    "recurring", "every 3 s", static after => DateTimeOffset.FromUnixTimeSeconds(((after.ToUnixTimeSeconds() / 3) + 1) * 3),
-                    static at => new Payload((int)-at.ToUnixTimeSeconds(), ""), _recurring.Token);
-            }
-        }
-        catch (Exception) when (_recurring.IsCancellationRequested)
-        {
-            // The process has stopped.
-        }
     }
 
     private async Task HandleAsync(string group, Job<Payload> job, CancellationToken stop)

@@ -1,5 +1,6 @@
 using Mosaik.Groups;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Protocol.Schedules;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -160,17 +161,15 @@ public sealed partial class WorkQueueTests : IDisposable
         var seen = Collect(queues[0]);
         var start = ((Now.ToUnixTimeSeconds() / 5) + 1) * 5;
         await _world.DelayAsync(DateTimeOffset.FromUnixTimeSeconds(start + 1) - Now);
-        foreach (var definition in (string[])["first", "first", "changed"])
+        foreach (var cron in (string[])["*/5 * * * * *", "*/5 * * * * *", "0/5 * * * * *"])
         {
-            using var stop = new CancellationTokenSource();
-            foreach (var queue in queues)
-                _ = queue.RecurAsync("tick", definition, static after => DateTimeOffset.FromUnixTimeSeconds(((after.ToUnixTimeSeconds() / 5) + 1) * 5), Offset, stop.Token);
+            queues.ForEach(queue => queue.DeclareSchedules("shop", (ScheduleDeclaration.Create("tick", cron), Offset)));
             await PassAsync(10);
-            stop.Cancel();
+            queues.ForEach(static queue => queue.DeclareSchedules(application: null));
             await PassAsync(10);
         }
 
-        Assert.Equal(["5", "10", "15", "25", "30", "45", "50"], seen.Select(static job => job.Value));
+        Assert.Equal(["5", "10", "15", "25", "30", "35", "45", "50"], seen.Select(static job => job.Value));
 
         string Offset(DateTimeOffset at) => $"{at.ToUnixTimeSeconds() - start}";
     });

@@ -5,7 +5,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-// The methods that the application and its job handlers call.
+// The methods that submit jobs and operations.
 internal sealed partial class JobDriver
 {
     private Completion? _lastCall;
@@ -24,73 +24,6 @@ internal sealed partial class JobDriver
 
     public ValueTask<int> OperateAsync(Operation operation, CancellationToken cancellationToken) =>
         CallAsync(new Call(Context.Scheduler, cancellationToken) { Operation = operation }, cancellationToken);
-
-    /// <summary>Runs a worker until the token is canceled or the queue is closed, and then waits for the running handlers to return.</summary>
-    public async Task ProcessAsync(JobWorker worker, CancellationToken cancellationToken)
-    {
-        lock (Gate)
-        {
-            ThrowIfClosed();
-            if (_session.Workers.Any(other => other.Offer.Group == worker.Offer.Group))
-                throw new InvalidOperationException(
-                    $"This node already has a worker in the consumer group \"{worker.Offer.Group}\" of the work queue \"{Name}\". "
-                    + "Raise its Concurrency, or use another ConsumerGroup.");
-            if (_session.Workers.Count == JobLimits.Groups)
-                throw TooManyGroups();
-            _session.AddWorker(worker);
-        }
-
-        Wake();
-        using (cancellationToken.Register(() => Stop(worker)))
-            await worker.Stopped.WaitAsync(CancellationToken.None).ConfigureAwait(false);
-        if (worker.IsRejected)
-            throw TooManyGroups();
-        if (Failure is { } failure)
-            throw failure;
-    }
-
-    /// <summary>
-    /// Settles a job (reports its result) from within a running handler. Returns true once the queue has recorded the result, or false if
-    /// this process has lost its lease on the job.
-    /// </summary>
-    public ValueTask<bool> SettleAsync(JobExecution execution, Outcome outcome, TimeSpan delay, string error)
-    {
-        var settled = new Completion<bool>(Context.Scheduler);
-        lock (Gate)
-        {
-            if (!_session.Settle(execution.Attempt, outcome, delay, error))
-                throw new InvalidOperationException("The job already has a result. Call only one of CompleteAsync, PostponeAsync and FailAsync, before the handler returns.");
-            execution.Settled = settled;
-            if (execution.Attempt.IsLost)
-                settled.TrySetResult(false);
-        }
-
-        Wake();
-        return settled.WaitAsync();
-    }
-
-    /// <summary>
-    /// Called when a handler has returned. Reports the given result, unless the handler has already reported a result explicitly.
-    /// </summary>
-    public void Finish(LocalAttempt attempt, Outcome outcome, TimeSpan delay, string error)
-    {
-        lock (Gate)
-        {
-            _session.Settle(attempt, outcome, delay, error);
-            _session.OnHandlerReturned(attempt);
-            if (IsClosed)
-                OnClosed(); // the driver's loop has exited, so do the cleanup here
-        }
-
-        Wake();
-    }
-
-    private void Stop(JobWorker worker)
-    {
-        lock (Gate)
-            worker.IsStopping = true;
-        Wake();
-    }
 
     private Task WhenIdleAsync() => Group.IsOnline && _lastCall is { } last ? last.WaitAsync().AsTask() : Task.CompletedTask;
 

@@ -31,7 +31,9 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         var id = $" ({Context.LocalId:S})"; // distinguishes replicas with the same host name
         var node = JobText.Shorten(Context.LocalName, JobLimits.NameLength - id.Length) + id;
         _session = new JobSessionCore(Context.Random.NextUInt64(), new SessionSettings(node, options.Lease, options.WriteTimeout, admission));
+        Schedules = new JobScheduler(this);
         Start(groups.Join(identity.Key, new WorkQueue(this), group));
+        _findings = Context.Discovery.Driver.Node.Findings.Register(GetFindings);
     }
 
     public QueueIdentity Identity { get; }
@@ -46,6 +48,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     public ILogger Logger { get; }
 
     public JobTelemetry Telemetry { get; }
+
+    public JobScheduler Schedules { get; }
 
     public long WallTime => Group.Time.WallTime;
 
@@ -70,25 +74,18 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     /// <summary>Stops the workers, which return their unfinished jobs to the queue, and leaves the Raft group.</summary>
     public async ValueTask DisposeAsync()
     {
+        _findings.Dispose();
         JobWorker[] workers;
         lock (Gate)
             (_isDisposing, workers) = (true, [.. _session.Workers.Cast<JobWorker>()]);
         foreach (var worker in workers)
-            Stop(worker);
+            Stop(worker, DefaultDrainTimeout);
 
         // A handler that ignores its cancellation must not prevent the shutdown. Its job runs again when the lease expires.
         await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()).Append(WhenIdleAsync()))
             .WaitAsync(StopTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Group.DisposeAsync().ConfigureAwait(false);
         await Completion.ConfigureAwait(false);
-    }
-
-    /// <summary>Waits until the workers started by the given queue handle have stopped, for at most <see cref="StopTimeout"/>.</summary>
-    public async Task WaitForWorkersAsync(object owner)
-    {
-        var workers = Read(_ => _session.Workers.Cast<JobWorker>().Where(worker => worker.Owner == owner).ToArray());
-        await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()))
-            .WaitAsync(StopTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     protected override TimeSpan Advance()
@@ -100,15 +97,17 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
                 Telemetry.Record(GetStatistics());
         }
 
+        var (wakeAt, isReady) = (TimeMath.Min(_checkAt, Schedules.Advance()), CheckWorkerReadiness());
         lock (Gate)
         {
             _session.SetSoleMember(IsSoleMember);
             if (Context.Policy.ApplicationTime is not null)
                 _session.ObserveTime(WallTime);
+            _session.IsSuspended = isReady != true;
             var next = _session.Advance(Context.Now, Group.IsLeader, Group.Loop.TimeoutsStartAt);
             RunEffects();
             RequestLevelForWorkers();
-            return TimeMath.Min(next, _checkAt);
+            return TimeMath.Min(next, isReady == false ? TimeMath.Min(wakeAt, Context.Now + ReadinessInterval) : wakeAt);
         }
     }
 
@@ -212,7 +211,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
 
         // A command without jobs and controls is housekeeping: workers renew their leases and register their schedules even if the queue is unused.
         public bool IsHousekeeping(ReadOnlySpan<byte> command) => CommandCodec.TryDecode(command, out var decoded) && decoded.Jobs is []
-            && Array.TrueForAll(decoded.Extension?.Controls ?? [], static control => control is { Verb: ControlVerb.Barrier } or { Batch.Jobs: [] });
+            && Array.TrueForAll(decoded.Extension?.Controls ?? [], static control => control is { Verb: ControlVerb.Barrier } or { Batch.Jobs: [] }
+                or { Schedule: { RunAt: 0, Value: { Job: null, IsPaused: false, Triggers: 0 } } });
 
         public void SkipNumbers(NumberSkip skip) => driver._session.Table.SkipNumbers(skip);
 

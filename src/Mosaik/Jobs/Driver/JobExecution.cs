@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Mosaik.Groups;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Waiting;
 
@@ -12,8 +13,13 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
     // hour, which is longer than a rolling update takes.
     private const int MaxDeclines = 72;
 
+    private static readonly TimeSpan AbandonAfter = TimeSpan.FromSeconds(5), BackpressureDelay = TimeSpan.FromSeconds(5);
+
     private readonly CancellationTokenSource _stop = new();
     private (string? Type, string Message)? _failure;
+    private WorkerOptions? _policy;
+    private volatile bool _hasTimedOut;
+    private int _hasResult;
 
     public LocalAttempt Attempt => attempt;
 
@@ -52,21 +58,27 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var isLost = attempt.IsLost;
         if (isLost)
             Settled?.TrySetResult(false);
-        driver.Context.Scheduler.Post(async () =>
-        {
-            try
-            {
-                await NodeWork.CancelForApplicationAsync(_stop).ConfigureAwait(false);
-            }
-            catch (AggregateException error)
-            {
-                JobsLog.HandlerFailedLate(driver.Logger, error, driver.Name, Job.Number);
-            }
-
-            if (isLost)
-                JobsLog.Lost(driver.Logger, driver.Name, Job.Number);
-        });
+        SignalHandler(isLost);
     }
+
+    private static bool IsBackpressure(Exception? error) => error is AggregateException { InnerExceptions: [_, ..] causes }
+        ? causes.All(IsBackpressure)
+        : error is WorkQueueFullException or QuotaExceededException || (error is not null && IsBackpressure(error.InnerException));
+
+    private void SignalHandler(bool isLost) => driver.Context.Scheduler.Post(async () =>
+    {
+        try
+        {
+            await NodeWork.CancelForApplicationAsync(_stop).ConfigureAwait(false);
+        }
+        catch (AggregateException error)
+        {
+            JobsLog.HandlerFailedLate(driver.Logger, error, driver.Name, Job.Number);
+        }
+
+        if (isLost)
+            JobsLog.Lost(driver.Logger, driver.Name, Job.Number);
+    });
 
     [SuppressMessage("Design", "CA1031", Justification = "any exception of the application fails the attempt")]
     private async Task RunAsync()
@@ -74,24 +86,29 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var (result, startedAt) = ((Outcome: Outcome.Returned, Delay: TimeSpan.Zero, Error: ""), driver.Context.Now);
         JobDriver.HandlerQueue.Value = driver;
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
-        Func<CancellationToken, Task>? handler = null;
         try
         {
             _stop.Token.ThrowIfCancellationRequested();
-            handler = worker.Prepare(this);
-            await handler(_stop.Token).ConfigureAwait(false);
+            (_policy, var handler) = worker.Prepare(this);
+            using (_policy.Timeout is { } timeout ? driver.Context.TimeProvider.CreateTimer(_ => OnTimeout(), null, timeout, AbandonAfter) : null)
+                await handler(_stop.Token).ConfigureAwait(false);
+
+            // A loop that checks the token returns normally with its work unfinished, so that return must not complete the job.
+            if (Settled is null)
+                _stop.Token.ThrowIfCancellationRequested();
             result.Outcome = Outcome.Completed;
         }
-        catch (Exception error)
+        catch (Exception thrown)
         {
             // An exception thrown after cancellation does not count as a failed attempt, because many libraries report cancellation with
-            // their own exception types.
-            if (!attempt.IsCanceled || attempt.IsLost)
+            // their own exception types. A timeout does count.
+            var (error, hasFailed) = _hasTimedOut ? (CreateTimeoutError(thrown), true) : (thrown, !attempt.IsCanceled);
+            if (hasFailed || attempt.IsLost)
                 _failure ??= (error.GetType().FullName, error.Message);
-            if (Settled is null && !attempt.IsCanceled)
-                result = handler is null ? Decline(error) : Fail(error);
-            else if (error is not OperationCanceledException)
-                JobsLog.HandlerFailedLate(driver.Logger, error, driver.Name, Job.Number);
+            if (hasFailed && TryClaimResult())
+                result = _policy is null ? Decline(error) : IsBackpressure(thrown) ? Postpone(thrown) : Fail(error);
+            else if (thrown is not OperationCanceledException)
+                JobsLog.HandlerFailedLate(driver.Logger, thrown, driver.Name, Job.Number);
         }
         finally
         {
@@ -100,11 +117,43 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         }
     }
 
+    /// <summary>Cancels the handler on the timer's first tick, and abandons the handler on the second tick.</summary>
+    private void OnTimeout()
+    {
+        if (!_hasTimedOut)
+        {
+            _hasTimedOut = true;
+            SignalHandler(isLost: false);
+        }
+        else if (TryClaimResult())
+        {
+            var (outcome, delay, error) = Fail(CreateTimeoutError(null));
+            driver.Abandon(attempt, outcome, delay, error);
+        }
+    }
+
+    private bool TryClaimResult() => Settled is null && Interlocked.Exchange(ref _hasResult, 1) == 0;
+
+    private TimeoutException CreateTimeoutError(Exception? cause) => new($"The handler did not finish within its Timeout of {_policy?.Timeout}.", cause);
+
+    private (Outcome, TimeSpan, string) Postpone(Exception error)
+    {
+        var delay = Backoff(BackpressureDelay, BackpressureDelay, 0);
+        JobsLog.Backpressure(driver.Logger, error, driver.Name, Job.Number, delay);
+        return (Outcome.Returned, delay, "");
+    }
+
+    private (Outcome, TimeSpan, string) Discard(Exception error)
+    {
+        JobsLog.Discarded(driver.Logger, error, driver.Name, Job.Number, Group);
+        return (Outcome.Discarded, default, JobText.Shorten(error.ToString(), JobLimits.ErrorLength));
+    }
+
     private (Outcome, TimeSpan, string) Fail(Exception error)
     {
-        var (number, options) = (Job.CountAttempts() + 1, worker.Options);
+        var (number, options) = (Job.CountAttempts() + 1, _policy ?? worker.Options);
         if (number >= options.MaxAttempts)
-            return DeadLetter(error);
+            return options.DiscardsFailedJobs ? Discard(error) : DeadLetter(error);
         var delay = Backoff(options.RetryDelay, options.MaxRetryDelay, number - 1);
         JobsLog.Retrying(driver.Logger, error, driver.Name, number, Job.Number, Group, delay);
         return (Outcome.Retry, delay, JobText.Shorten(error.ToString(), JobLimits.ErrorLength));

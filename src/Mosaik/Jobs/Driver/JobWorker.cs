@@ -3,11 +3,11 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
 
-/// <summary>A local worker together with the application's job handler.</summary>
+/// <summary>A local worker together with the application's job handlers.</summary>
 /// <param name="options">The worker's options.</param>
-/// <param name="prepare">Deserializes a job and returns a delegate that invokes the handler. Throws if the job cannot be deserialized.</param>
+/// <param name="prepare">Deserializes a job and selects its handler. Throws if this release cannot do so.</param>
 /// <param name="scheduler">The node's scheduler.</param>
-internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, Func<CancellationToken, Task>> prepare, TaskScheduler scheduler)
+internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, PreparedHandler> prepare, TaskScheduler scheduler)
     : LocalWorker(new Offer(options.ConsumerGroup, options.Concurrency, options.MaxCrashes))
 {
     /// <summary>The work queue handle that started this worker.</summary>
@@ -15,9 +15,18 @@ internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, Func<C
 
     public WorkerOptions Options => options;
 
-    public Func<JobExecution, Func<CancellationToken, Task>> Prepare => prepare;
+    public Func<JobExecution, PreparedHandler> Prepare => prepare;
 
     public override Subscription? Subscription { get; } = options.CreateSubscription();
 
     public Completion Stopped { get; } = new(scheduler);
+
+    /// <summary>The attempts whose handler has ignored its timeout and is still running. Guarded by the driver's lock.</summary>
+    public List<LocalAttempt> Abandoned { get; } = [];
 }
+
+/// <summary>The handler and the retry policy for one type of job.</summary>
+internal sealed record JobRoute<T>(WorkerOptions Policy, Func<Job<T>, CancellationToken, Task> RunAsync);
+
+/// <summary>A route that is bound to one deserialized job.</summary>
+internal readonly record struct PreparedHandler(WorkerOptions Policy, Func<CancellationToken, Task> RunAsync);

@@ -19,7 +19,7 @@ internal static partial class JobsLog
     public static partial void DeadLetter(ILogger logger, Exception? error, string queue, long job, string consumerGroup, int attempt);
 
     [LoggerMessage(5502, LogLevel.Warning,
-        "Work queue {Queue}: this release cannot deserialize job {Job}, and has returned it for another worker. "
+        "Work queue {Queue}: this release cannot deserialize job {Job} or has no handler for it, and has returned it for another worker. "
         + "The job becomes a dead letter if no worker can read it within about an hour.")]
     public static partial void Unreadable(ILogger logger, Exception error, string queue, long job);
 
@@ -31,8 +31,18 @@ internal static partial class JobsLog
         "Work queue {Queue}: the handler of job {Job} threw an exception after it was canceled or had reported a result. The exception is not counted as a failed attempt.")]
     public static partial void HandlerFailedLate(ILogger logger, Exception error, string queue, long job);
 
-    [LoggerMessage(5505, LogLevel.Warning, "Work queue {Queue}: the recurring job {Name} could not be enqueued. This node tries again, so the job will run late.")]
+    [LoggerMessage(5505, LogLevel.Warning, "Work queue {Queue}: the schedule {Name} could not be stored or run. This node tries again, so the job will run late.")]
     public static partial void OccurrenceDelayed(ILogger logger, Exception error, string queue, string name);
+
+    [LoggerMessage(9121, LogLevel.Information, "Work queue {Queue}: the schedule {Name} was {Change}, to match the declarations of this release.")]
+    public static partial void ScheduleChanged(ILogger logger, string queue, string name, string change);
+
+    [LoggerMessage(9122, LogLevel.Warning,
+        "Work queue {Queue}: the handler of job {Job} was refused by a full queue or a quota. The job runs again in {Delay}, and the attempt is not counted.")]
+    public static partial void Backpressure(ILogger logger, Exception error, string queue, long job, TimeSpan delay);
+
+    [LoggerMessage(9123, LogLevel.Error, "Work queue {Queue}: job {Job} is discarded in consumer group {ConsumerGroup}, because its last attempt has failed.")]
+    public static partial void Discarded(ILogger logger, Exception error, string queue, long job, string consumerGroup);
 
     [LoggerMessage(5506, LogLevel.Warning,
         "Work queue {Queue}: node {Node} has not renewed its lease, so it has crashed or is unreachable. "

@@ -1,4 +1,5 @@
 using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Jobs.Protocol.Schedules;
 
 namespace Mosaik.Jobs.Protocol;
 
@@ -19,13 +20,16 @@ internal sealed record JobControl(ControlVerb Verb)
 
     public OutboxBatch? Batch { get; init; }
 
+    public ScheduleChange? Schedule { get; init; }
+
     public bool IsValid() => Enum.IsDefined(Verb) && Group is null or { Length: <= JobLimits.NameLength } && Id.Length <= JobLimits.TextLength
-        && State is >= JobState.Delayed and <= JobState.DeadLetter && Number >= 0
+        && State is >= JobState.Delayed and <= JobState.DeadLetter && Number >= 0 && Schedule?.IsValid() != false
         && (Batch is null || (Batch is { Token: not 0, Jobs.Length: <= OutboxBatch.MaxJobs }
             && Array.TrueForAll(Batch.Jobs, static job => job.WaitedMs >= 0 && PreparedJob.Decode(job.Job) is not null)));
 
     /// <summary>Returns the approximate size of the variable-length fields, by which a session limits the size of a command.</summary>
-    public int CountBytes() => Id.Length + (Batch?.Jobs.Sum(static job => job.Job.Length) ?? 0);
+    public int CountBytes() => Id.Length + (Batch?.Jobs.Sum(static job => job.Job.Length) ?? 0)
+        + (int)(Schedule?.Value?.CountBytes() ?? 0) + (Schedule?.Job?.Body.Length ?? 0);
 }
 
 internal enum ControlVerb : byte
@@ -39,4 +43,5 @@ internal enum ControlVerb : byte
     Resume,
     LimitConcurrency,
     Forward,
+    ChangeSchedule,
 }

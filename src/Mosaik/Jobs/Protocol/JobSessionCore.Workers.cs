@@ -19,7 +19,10 @@ internal sealed partial class JobSessionCore
 
     public IReadOnlyList<LocalWorker> Workers => _workers;
 
-    private TimeSpan NextWorkerDeadline => _workers.Select(static worker => worker.LeavesAt ?? TimeSpan.MaxValue)
+    /// <summary>Whether the workers take no new jobs, because data that their handlers may need is not ready on this node.</summary>
+    public bool IsSuspended { get; set; }
+
+    private TimeSpan NextWorkerDeadline => _workers.Select(static worker => worker.LeavesAt ?? worker.DrainsUntil ?? TimeSpan.MaxValue)
         .Append(_nextReturnDeadline)
         .Append(_attempts.Exists(CanBeLost) ? _leases.ValidUntil : TimeSpan.MaxValue).Min();
 
@@ -51,13 +54,15 @@ internal sealed partial class JobSessionCore
     // Returns the capacity that each worker offers to the queue. A handler that keeps running after its job was revoked or settled still
     // occupies a slot.
     private IEnumerable<Offer> Offers() => _workers.Where(static worker => !worker.IsStopping).Select(worker =>
-        worker.Offer with { Slots = _isIdle ? 0 : worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.OutlivesJob) });
+        worker.Offer with { Slots = _isIdle || IsSuspended ? 0 : worker.Offer.Slots - _attempts.Count(attempt => attempt.Worker == worker && attempt.OutlivesJob) });
 
     private void AdvanceWorkers(TimeSpan now)
     {
         if (_hasTableChanged)
             ReadAssignments();
         FindLingeringHandlers(now);
+        foreach (var worker in _workers)
+            worker.DrainsUntil = now < worker.DrainsUntil ? worker.DrainsUntil : null;
         var (isValid, isFresh) = (now < _leases.ValidUntil, now < _leases.FreshUntil);
         foreach (var attempt in _attempts)
         {
@@ -115,7 +120,7 @@ internal sealed partial class JobSessionCore
     {
         var isRevoked = attempt is { IsHeld: false, Settlement: null } or { IsAccepted: false };
         var isLost = CanBeLost(attempt) && (isRevoked || !isLeaseValid);
-        if (!isLost && (attempt.IsCanceled || !(worker.IsStopping || attempt.IsWithdrawn)))
+        if (!isLost && (attempt.IsCanceled || !(worker is { IsStopping: true, DrainsUntil: null } || attempt.IsWithdrawn)))
             return;
         (attempt.IsCanceled, attempt.IsLost) = (true, isLost);
         Effects.Canceled.Add(attempt);
@@ -123,7 +128,7 @@ internal sealed partial class JobSessionCore
 
     private void TryStart(LocalAttempt attempt, bool isLeaseFresh)
     {
-        if (_workers.Find(worker => worker.Offer.Group == attempt.Assignment.Group) is not { IsStopping: false } worker || attempt.IsWithdrawn || IsOverbooked(worker))
+        if (_workers.Find(worker => worker.Offer.Group == attempt.Assignment.Group) is not { IsStopping: false } worker || IsSuspended || attempt.IsWithdrawn || IsOverbooked(worker))
         {
             Settle(attempt, Outcome.Returned);
         }

@@ -39,6 +39,9 @@ internal sealed partial class JobSessionCore
     /// <summary>The local replica.</summary>
     public JobTableCore Table { get; private set; } = new();
 
+    /// <summary>The name under which other members and operators see this process.</summary>
+    public string NodeName { get => field ?? _settings.Node; set; }
+
     public JobEffects Effects { get; } = new();
 
     /// <summary>Whether a local worker has a subscription that cannot be sent before feature level 2 is active.</summary>
@@ -110,7 +113,7 @@ internal sealed partial class JobSessionCore
         var extension = Table.Level > 1 || _requests.NeedsExtension ? _requests.BuildExtension(FindChangedSubscriptions()) : null;
         return _inFlight = new JobCommand(
             Table.Sessions.CreateCommandNumber(_id, ++_lastNumber),
-            new Presence(_settings.Node, _lastRenewal, LeaseMs, [.. Offers()]),
+            new Presence(NodeName, _lastRenewal, LeaseMs, [.. Offers()]),
             _settings.Admission with { MaxBytes = maxBytes },
             BuildSettlements(),
             _requests.BuildJobs(),

@@ -8,7 +8,7 @@ internal sealed partial class JobTableCore
     private long _jobBytes, _errorBytes;
 
     /// <summary>The size of the queue, as counted against the <c>MaxBytes</c> limit.</summary>
-    public long Bytes => _jobBytes + _ids.Bytes + Receipts.Bytes;
+    public long Bytes => _jobBytes + _ids.Bytes + Receipts.Bytes + _scheduleBytes;
 
     /// <summary>Returns the number of bytes that a new job would add to the queue's size.</summary>
     public long BytesOf(NewJob job, string? type = null) =>
@@ -65,7 +65,7 @@ internal sealed partial class JobTableCore
         var known = _ids.Find(id);
         if (known is not null && (details.IfExists == JobConflict.Ignore || (details.IfExists == JobConflict.ReplaceIfFinished && IsActive(known))))
             return JobReply.Ignored;
-        if (job.Occurrence is { } due && (due.At > Time || due.At <= FindSchedule(due.Name)?.At))
+        if (job.Occurrence is { } due && (due.At > Time || due.At <= FindSchedule(due.Name)?.At || _storedSchedules.ContainsKey(due.Name)))
             return JobReply.Ignored;
 
         var (growth, exceedsQuota) = (BytesOf(job, details.Type) - JobIds.BytesOf(known?.Id), false);

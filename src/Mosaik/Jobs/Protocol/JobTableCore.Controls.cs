@@ -52,6 +52,8 @@ internal sealed partial class JobTableCore
                 Receipts.Accept(batch, row =>
                     PreparedJob.Decode(row.Job) is { } job && EnqueueNow(job with { DelayMs = Math.Max(0, job.DelayMs - row.WaitedMs) }, admission) >= 0);
                 return JobReply.Accepted;
+            case ControlVerb.ChangeSchedule when control.Schedule is { } change:
+                return ChangeSchedule(change, admission);
             default:
                 return JobReply.Ignored;
         }

@@ -1,4 +1,5 @@
 using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Jobs.Protocol.Schedules;
 using Mosaik.Postcard;
 using PolyType;
 
@@ -103,6 +104,7 @@ internal sealed partial class JobTableCore
         }
 
         return settings
+            .Concat(SaveSchedules())
             .Concat(SplitIds().Select(static chunk => new SavedExtension { Ids = chunk }))
             .Concat(Receipts.ToArray().Select(static receipt => new SavedExtension { Receipt = receipt }));
     }
@@ -122,6 +124,7 @@ internal sealed partial class JobTableCore
         }
 
         Array.ForEach(piece.Ids, _ids.Set);
+        Array.ForEach(piece.Schedules, LoadSchedule);
         if (piece.Receipt is { } receipt)
             Receipts.Add(receipt);
     }
@@ -216,6 +219,8 @@ internal sealed partial record SavedExtension
     public IdEntry[] Ids { get; init; } = [];
 
     public OutboxReceipt? Receipt { get; init; }
+
+    public StoredSchedule[] Schedules { get; init; } = [];
 }
 
 internal sealed record SavedQueue(bool IsPaused, int ConcurrencyLimit);

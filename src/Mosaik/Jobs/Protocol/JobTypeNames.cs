@@ -10,6 +10,9 @@ internal static class JobTypeNames<T>
 {
     private static readonly JsonDerivedTypeAttribute[] Declared = [.. typeof(T).GetCustomAttributes<JsonDerivedTypeAttribute>(inherit: false)];
 
+    /// <summary>Returns the names of the declared JSON types that are or derive from a type.</summary>
+    public static string[] GetDeclared(Type type) => [.. Declared.Where(derived => derived.DerivedType.IsAssignableTo(type)).Select(static derived => Get(derived.DerivedType))];
+
     /// <summary>Returns the JSON type discriminator, which survives renaming the class, or else the name of the class.</summary>
     public static string Get(Type type)
     {

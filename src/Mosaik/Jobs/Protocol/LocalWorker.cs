@@ -13,6 +13,9 @@ internal class LocalWorker(Offer offer)
 
     public bool IsStopping { get; set; }
 
+    /// <summary>The time at which a stopping worker cancels the handlers that are still running. Null cancels them immediately.</summary>
+    public TimeSpan? DrainsUntil { get; set; }
+
     /// <summary>Whether the queue could not create this worker's consumer group.</summary>
     public bool IsRejected { get; set; }
 

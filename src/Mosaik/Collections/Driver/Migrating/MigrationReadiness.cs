@@ -35,7 +35,7 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
         if (step == MigrationStep.Refuse)
             return ComponentReadiness.NotReady($"has stopped: {gate.Reason}");
         if (_hasBeenReady)
-            return Warning is { } warning ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") : ComponentReadiness.Ready;
+            return Warning is { } warning ? new ComponentReadiness(ComponentState.AwaitingReplicas, $"needs attention: {warning}") { IsOnlyWarning = true } : ComponentReadiness.Ready;
         var source = CheckDependency(handles.Source.Shared, $"its source {handles.Source.StoreId:N}", node);
         var record = CheckDependency(handles.Record.Shared, "the register with its progress", node);
         var worst = source.State >= record.State ? source : record;

@@ -8,8 +8,12 @@ namespace Mosaik.Discovery.Driver.Readiness;
 /// </summary>
 internal sealed class ReadinessRegistry(SeedTracker seeds)
 {
+    private static readonly TimeSpan MaxResultAge = TimeSpan.FromMilliseconds(100);
+
     private readonly Lock _lock = new();
     private readonly List<IReadinessComponent> _components = [];
+    private volatile int _version;
+    private volatile Evaluation? _evaluation;
 
     /// <summary>The components, in the order in which they were opened.</summary>
     public IReadinessComponent[] Components
@@ -24,7 +28,10 @@ internal sealed class ReadinessRegistry(SeedTracker seeds)
     public void Add(IReadinessComponent component)
     {
         lock (_lock)
+        {
             _components.Add(component);
+            _version++;
+        }
     }
 
     public void Remove(IReadinessComponent component)
@@ -35,4 +42,26 @@ internal sealed class ReadinessRegistry(SeedTracker seeds)
 
     /// <summary>Returns the node-wide state that all components are evaluated against.</summary>
     public ReadinessContext GetContext() => seeds.GetContext() with { HasQuorum = Array.Exists(Components, static component => component.HasQuorum) };
+
+    /// <summary>
+    /// Describes a component that cannot serve calls, or returns null if background work can use all components. Unlike the readiness
+    /// probe, this check also waits for a component that a rolling update has not yet brought online.
+    /// </summary>
+    /// <remarks>Every work queue calls this method before it starts jobs, so the result is reused briefly unless a component was added.</remarks>
+    public string? FindUnusable(TimeSpan now, IReadinessComponent? except)
+    {
+        var (evaluation, version) = (_evaluation, _version);
+        if (evaluation?.Version != version || now - evaluation.At >= MaxResultAge)
+        {
+            var node = GetContext();
+            var unusable = Components.Where(static component => component.AffectsReadiness).Select(component => (Component: component, Result: component.Check(node)))
+                .Where(static item => item.Result is { State: not ComponentState.Ready, IsOnlyWarning: false })
+                .Select(static item => (item.Component, $"The {item.Component.Kind} \"{item.Component.Name}\" {item.Result.Reason}."));
+            _evaluation = evaluation = new(version, now, [.. unusable.Take(2)]);
+        }
+
+        return Array.Find(evaluation.Unusable, item => item.Component != except).Reason;
+    }
+
+    private sealed record Evaluation(int Version, TimeSpan At, (IReadinessComponent Component, string Reason)[] Unusable);
 }

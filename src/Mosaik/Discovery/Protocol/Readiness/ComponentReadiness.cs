@@ -13,6 +13,9 @@ internal sealed record ComponentReadiness(ComponentState State, string Reason)
     /// <summary>Whether the component is waiting for other nodes. If so, a connectivity problem may be why it is not ready.</summary>
     public bool IsWaitingForPeers { get; private init; }
 
+    /// <summary>Whether the component serves calls although it reports a problem.</summary>
+    public bool IsOnlyWarning { get; init; }
+
     public static ComponentReadiness NotReady(string reason) => new(ComponentState.NotReady, reason);
 
     public static ComponentReadiness WithoutPeers(string reason) => new(ComponentState.NotReady, reason) { IsWaitingForPeers = true };

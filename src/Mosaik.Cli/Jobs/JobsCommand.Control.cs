@@ -1,0 +1,100 @@
+using System.CommandLine;
+using Mosaik.Cli.Groups;
+using Mosaik.Codecs.Json;
+using Mosaik.Jobs;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Protocol;
+
+namespace Mosaik.Cli.Jobs;
+
+// The commands that find, cancel, requeue and purge jobs, and that restrict the assignment of jobs.
+internal static partial class JobsCommand
+{
+    private static readonly Argument<string> Id = GroupCommands.NonEmptyArgument("ID", "The id that the application has given the job.");
+    private static readonly Argument<string> Concurrency = GroupCommands.NonEmptyArgument("COUNT", "A positive number, or 'none' to remove the limit.");
+    private static readonly Option<string?> SelectedId = new("--id") { HelpName = "ID", Description = "Selects the job with this id." };
+    private static readonly Option<string?> After = new("--after") { HelpName = "TOKEN", Description = "The token that was printed after the previous page." };
+
+    private static readonly Argument<string> ShownState = new Argument<string>("STATE") { Description = "The state of the jobs. Finished jobs are kept only if they have an id." }
+        .AcceptOnlyFromAmong(Array.ConvertAll(Enum.GetValues<JobState>(), JobsText.FormatState));
+
+    private static JobState ParseState(string name) => Array.Find(Enum.GetValues<JobState>(), state => JobsText.FormatState(state) == name);
+
+    private static Command CreateSelectingCommand(string name, string description, Verb verb, string[] states)
+    {
+        var state = new Option<string?>("--state") { Description = "The state of the jobs. Default: dead." }.AcceptOnlyFromAmong(states);
+        var command = new Command(name, description) { Queue, Numbers, All, SelectedId, state, Group };
+        command.Validators.Add(static result =>
+        {
+            var numbers = result.GetValue(Numbers) ?? [];
+            bool[] selectors = [numbers is not [], result.GetResult(SelectedId) is not null, result.GetValue(All)];
+            if (selectors.Count(static isGiven => isGiven) != 1 || numbers.Any(static number => number <= 0))
+                result.AddError("give either the numbers of jobs, as 'jobs dead' and 'jobs show' print them, --id or --all");
+        });
+        return WithQueueAction(command, (node, queue, cancellation) => OperateAsync(node, queue, verb, ParseState(node.Parsed.GetValue(state) ?? "dead"), cancellation));
+    }
+
+    private static async Task OperateAsync(Node node, JobDriver queue, Verb verb, JobState state, CancellationToken cancellation)
+    {
+        var group = RequireGroup(queue, node.Parsed.GetValue(Group)) is { Length: > 0 } named ? named : null;
+        var noun = state == JobState.DeadLetter ? "dead letter" : $"{JobsText.FormatState(state)} job";
+        long[] numbers = node.Parsed.GetValue(SelectedId) is { } id
+            ? [FindJob(queue, id) is { State: <= JobState.DeadLetter } job ? job.Number : throw new ToolException($"the job '{id}' has already left the queue")]
+            : [.. (node.Parsed.GetValue(Numbers) ?? []).Distinct().DefaultIfEmpty()];
+        var counts = await Task.WhenAll(numbers.Select(number => verb == Verb.Requeue
+            ? queue.RequeueAsync(state, group, number, cancellation).AsTask()
+            : queue.RemoveAsync(state, group, number, cancellation).AsTask()));
+        var (done, total) = (verb == Verb.Requeue ? "requeued" : "removed", (long)counts.Sum());
+        await WriteAsync(node, [node.Json ? JsonLine.Of((done, total)) : $"{done} {total} {noun}{(total == 1 ? "" : "s")}"], "");
+        if (numbers.Where((number, i) => number > 0 && counts[i] == 0).ToList() is [_, ..] missing)
+            throw new ToolException($"no {noun} has the number {string.Join(" or ", missing)}; see 'mosaik jobs show', and select another state with --state");
+    }
+
+    // The replica has just caught up with the leader. A local read is therefore current, and does not activate a feature level.
+    private static JobStatus FindJob(JobDriver queue, string id) => queue.Read(table => JobQueries.FindStatus(table, id))
+        ?? throw new ToolException($"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");
+
+    private static async Task ShowAsync(Node node, JobDriver queue)
+    {
+        var (state, group) = (node.Parsed.GetRequiredValue(ShownState), RequireGroup(queue, node.Parsed.GetValue(Group)));
+        JobPage page;
+        try
+        {
+            page = queue.GetJobs(ParseState(state), group, node.Parsed.GetValue(Limit) ?? 100, node.Parsed.GetValue(After));
+        }
+        catch (ArgumentException)
+        {
+            throw new ToolException("--after must be a token that 'jobs show' has printed for the same state");
+        }
+
+        await PrintJobsAsync(node, queue, page.Jobs, $"there are no {state} jobs");
+        if (page.ContinuationToken is { } token)
+            await node.Parsed.InvocationConfiguration.Error.WriteLineAsync($"for the next page, add --after {token}");
+    }
+
+    private static async Task PrintJobsAsync(Node node, JobDriver queue, IEnumerable<JobStatus> jobs, string ifEmpty)
+    {
+        var form = JsonForm.Of(queue.Identity.Type, "value", await queue.Group.GetPeerLayoutAsync());
+        await WriteAsync(node, [.. jobs.SelectMany(job => JobsText.FormatJob(job, form, node.Json))], ifEmpty);
+    }
+
+    private static Task PrintStatusAsync(Node node, JobDriver queue) => PrintJobsAsync(node, queue, [FindJob(queue, node.Parsed.GetRequiredValue(Id))], "");
+
+    private static async Task CancelAsync(Node node, JobDriver queue, CancellationToken cancellation)
+    {
+        var id = node.Parsed.GetRequiredValue(Id);
+        if (FindJob(queue, id).State > JobState.DeadLetter || await queue.CancelAsync(id, cancellation) == 0)
+            throw new ToolException($"the job '{id}' has finished, or was already canceled");
+    }
+
+    private static async Task SetPausedAsync(Node node, JobDriver queue, bool isPaused, CancellationToken cancellation) =>
+        await queue.SetPausedAsync(isPaused, RequireGroup(queue, node.Parsed.GetValue(Group)), cancellation);
+
+    private static async Task SetLimitAsync(Node node, JobDriver queue, CancellationToken cancellation)
+    {
+        var text = node.Parsed.GetRequiredValue(Concurrency);
+        int? limit = text == "none" ? null : int.TryParse(text, null, out var count) && count > 0 ? count
+            : throw new ToolException("COUNT must be a positive number or 'none'; use 'jobs pause' to run no jobs");
+        await queue.SetConcurrencyLimitAsync(limit, cancellation);
+    }
+}

@@ -1,0 +1,27 @@
+namespace Mosaik.Hosting.Driver;
+
+/// <summary>
+/// Delays background work until the node's data is usable. A readiness probe shields request handlers from collections that are still
+/// empty, but jobs and leadership arrive without a load balancer.
+/// </summary>
+internal sealed class DataReadiness(IServiceProvider provider, NodeRegistration node)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>Returns null as soon as the data is usable, or the reason why the data is still unusable after the timeout.</summary>
+    public async Task<string?> WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        // The node's clock is used because a test may have frozen the host's clock.
+        var context = node.ResolveNetwork(provider).Groups.Context;
+        var deadline = context.Now + timeout;
+        while (true)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            var reason = context.Discovery.Driver.Readiness.FindUnusable(context.Now, except: null)
+                ?? (node.Key is null && LiveSettings.Of(provider).Any(static settings => settings.IsPending()) ? "The live settings have not been applied yet." : null);
+            if (reason is null || context.Now >= deadline)
+                return reason;
+            await Task.Delay(PollInterval, context.TimeProvider, cancellationToken).ConfigureAwait(false);
+        }
+    }
+}

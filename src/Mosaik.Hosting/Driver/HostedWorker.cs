@@ -1,0 +1,89 @@
+using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Jobs;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Networking;
+
+namespace Mosaik.Hosting.Driver;
+
+/// <summary>The worker of one consumer group in a host. Routes each job to the handler of its type, and runs the handler in a new scope.</summary>
+internal sealed class HostedWorker<T>
+{
+    private readonly Dictionary<Type, JobRoute<T>> _routes = [];
+
+    public HostedWorker(IServiceProvider provider, WorkQueueRegistration<T> registration, string group)
+    {
+        var handlers = registration.Handlers.FindAll(handler => handler.Group == group);
+        var options = registration.WorkerConfigurations.Where(item => item.Group == group).Aggregate(
+            handlers.Find(static handler => handler.Options is not null)?.Options ?? new() { ConsumerGroup = group, Types = GetHandledTypes(group, handlers) },
+            static (current, item) => item.Configure(current));
+        options.Validate();
+        OptionCheck.Require(options.ConsumerGroup == group, nameof(options.ConsumerGroup), "must be passed to ConfigureWorker as its consumerGroup argument");
+        foreach (var handler in handlers)
+            _routes.Add(handler.JobType, new(CreatePolicy(options, handler), (job, stop) => RunAsync(handler, job, stop)));
+
+        // The rest of the shutdown timeout is needed to cancel the handlers, return their jobs and leave the network.
+        var (shutdown, drain) = (provider.ShutdownTimeout, options.DrainTimeout);
+        var isUnlimited = shutdown == Timeout.InfiniteTimeSpan;
+        OptionCheck.Require(
+            isUnlimited || drain is null || drain <= shutdown * 0.7, nameof(options.DrainTimeout), "must be at most 70% of HostOptions.ShutdownTimeout. Raise that timeout too");
+        Options = options with
+        {
+            DrainTimeout = drain ?? (isUnlimited ? TimeSpan.FromSeconds(15) : shutdown / 2),
+
+            // Each route keeps its own policy. This value only makes the worker request the feature level that discarding requires.
+            DiscardsFailedJobs = _routes.Values.Any(static route => route.Policy.DiscardsFailedJobs),
+        };
+
+        async Task RunAsync(JobHandler<T> handler, Job<T> job, CancellationToken stop)
+        {
+            var scope = provider.CreateAsyncScope();
+            await using (scope.ConfigureAwait(false))
+                await registration.RunAsync(scope.ServiceProvider, handler, job, 0, stop).ConfigureAwait(false);
+        }
+    }
+
+    public WorkerOptions Options { get; }
+
+    /// <summary>Returns the route of the payload's type, or of its closest base class that has a handler, or null.</summary>
+    public JobRoute<T>? FindRoute(T value)
+    {
+        for (var type = value?.GetType(); type is not null; type = type.BaseType)
+        {
+            if (_routes.TryGetValue(type, out var route))
+                return route;
+        }
+
+        return _routes.GetValueOrDefault(typeof(T));
+    }
+
+    /// <summary>
+    /// Returns the types to which a named group subscribes by default, or an empty list for all types. The default group receives every
+    /// job, so that a forgotten handler results in dead letters instead of dropped jobs.
+    /// </summary>
+    private static string[] GetHandledTypes(string group, List<JobHandler<T>> handlers)
+    {
+        var names = handlers.ConvertAll(static handler => handler.JobType == typeof(T) ? [] : JobTypeNames<T>.GetDeclared(handler.JobType));
+        return group == WorkerOptions.DefaultGroup || names.Exists(static list => list is []) ? [] : [.. names.SelectMany(static list => list).Distinct(StringComparer.Ordinal)];
+    }
+
+    private static WorkerOptions CreatePolicy(WorkerOptions shared, JobHandler<T> handler)
+    {
+        var policy = handler.Configure?.Invoke(shared) ?? shared;
+        policy.Validate();
+        var allowed = shared with
+        {
+            MaxAttempts = policy.MaxAttempts,
+            RetryDelay = policy.RetryDelay,
+            MaxRetryDelay = policy.MaxRetryDelay,
+            Timeout = policy.Timeout,
+            DiscardsFailedJobs = policy.DiscardsFailedJobs,
+        };
+        OptionCheck.Require(
+            policy == allowed,
+            nameof(WorkerOptions),
+            $"of the handler {handler.Service.Name} must change only MaxAttempts, RetryDelay, MaxRetryDelay, Timeout and DiscardsFailedJobs. "
+            + "The other options apply to the whole consumer group, so set them with ConfigureWorker");
+        return policy;
+    }
+}

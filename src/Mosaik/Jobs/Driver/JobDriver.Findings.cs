@@ -1,0 +1,67 @@
+using Mosaik.Diagnostics;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Jobs.Driver;
+
+// Reports the problems of the local workers and schedules.
+internal sealed partial class JobDriver
+{
+    private const int MaxApplicationLength = 24;
+
+    private readonly IDisposable _findings;
+
+    /// <summary>
+    /// Appends the application's name to this process's name, so that two services notice when they share the default consumer group. The
+    /// name is the only field that carries text between workers at feature level 1.
+    /// </summary>
+    public void AnnounceApplication(string application)
+    {
+        // The names of related services usually differ at their end.
+        var suffix = $" ({Context.LocalId:S}) [{JobText.Shorten(application[Math.Max(0, application.Length - MaxApplicationLength)..], MaxApplicationLength)}]";
+        lock (Gate)
+            _session.NodeName = JobText.Shorten(Context.LocalName, JobLimits.NameLength - suffix.Length) + suffix;
+    }
+
+    private static string[] GetDefaultGroupApplications(JobTableCore table) =>
+    [
+        .. table.Holders.Where(static holder => holder.OfferFor(WorkerOptions.DefaultGroup) is not null)
+            .Select(static holder => holder.Presence.Node.Split(") [") is [_, .., [.. var application, ']']] ? SettingText.Visible(application) : null)
+            .OfType<string>().Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal),
+    ];
+
+    private IEnumerable<Finding> GetFindings()
+    {
+        var queue = $"the work queue {(Options.Secret is null ? Name : $"{Group.Id:S}")}";
+        var (overdue, overridden) = Schedules.Problems;
+        if (Read(_ => _session.Workers.Cast<JobWorker>().Sum(static worker => worker.Abandoned.Count)) is > 0 and var hung)
+        {
+            yield return new(
+                "handler-hung", FindingLevel.Degraded, $"A handler of {queue} ignores its timeout.", $"Handlers that are still running after their cancellation: {hung}.",
+                "Each such handler occupies a slot, and may overlap with the job's next attempt.", "Pass the cancellation token to every call, and restart the node.");
+        }
+
+        if (Read(GetDefaultGroupApplications) is [_, _, ..] applications)
+        {
+            yield return new(
+                "shared-default-group", FindingLevel.Degraded, $"Several applications share the consumer group default of {queue}.",
+                $"The workers belong to {string.Join(" and ", applications.Take(3))}.", "Each application receives only some of the jobs.",
+                "Give each service its own consumerGroup. If the applications should compete, set WorkerOptions.IsSharedByApplications.");
+        }
+
+        if (overdue > 0)
+        {
+            yield return new(
+                "schedule-overdue", FindingLevel.Degraded, $"A schedule of {queue} is more than five minutes late.",
+                $"Late schedules: {overdue}. The queue is full, the payload factory throws, or no running node has the declaration and its time zone.",
+                "The scheduled jobs are not enqueued.", "See 'mosaik jobs schedules list' and log event 5505. Remove the schedules of retired services.");
+        }
+
+        if (overridden > 0)
+        {
+            yield return new(
+                "schedule-conflict", FindingLevel.Notice, $"Replicas define a schedule of {queue} differently.", $"Overridden declarations on this node: {overridden}.",
+                "Only the stored definition runs.", "Finish the rollout, or give all replicas the same expression, time zone and policies.");
+        }
+    }
+}

@@ -1,0 +1,186 @@
+using System.Diagnostics.CodeAnalysis;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Jobs.Protocol.Schedules;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Jobs.Driver;
+
+/// <summary>Drives the <see cref="ScheduleCore"/> of one queue, and performs the calls that change schedules. Thread-safe.</summary>
+internal sealed class JobScheduler(JobDriver driver)
+{
+    // Planning visits every schedule, so it runs at these intervals instead of after every command.
+    private const long MinIntervalMs = 20, MaxIntervalMs = 1000;
+
+    // This operation matches no dead letter. It brings the local replica up to date without activating feature level 2 for a mistyped name.
+    private static readonly Operation Barrier = new(Verb.Remove, "", -1, "");
+
+    private readonly Lock _lock = new();
+    private readonly ScheduleCore _core = new(Hash(driver.Context.LocalId), driver.Context.Policy.ApplicationTime?.GetUtcNow().ToUnixTimeMilliseconds());
+    private TimeSpan _planAt;
+
+    public (int Overdue, int Overridden) Problems
+    {
+        get
+        {
+            lock (_lock)
+                return (_core.Overdue, _core.Overridden);
+        }
+    }
+
+    /// <inheritdoc cref="ScheduleCore.Declare"/>
+    public void Declare(string? application, IEnumerable<ScheduleDeclaration> declarations)
+    {
+        lock (_lock)
+            _core.Declare(application, declarations, _planAt = driver.Context.Now);
+        driver.Wake();
+    }
+
+    /// <summary>Proposes the changes that are due, and returns the time of the next call. Runs on the driver's loop.</summary>
+    public TimeSpan Advance()
+    {
+        var now = driver.Context.Now;
+        lock (_lock)
+        {
+            if (now < _planAt)
+                return _planAt;
+            _planAt = now + driver.Context.Policy.LimitWait(TimeSpan.FromMilliseconds(MaxIntervalMs));
+            var schedules = Read();
+
+            // Payload factories may read the node's data, and a release that never becomes ready must not change any schedule.
+            if (!driver.Group.IsOnline || !_core.HasWork(schedules) || driver.FindUnusableComponent() is not null)
+                return _planAt;
+            var input = new ScheduleInput(driver.WallTime, now, driver.Group.IsLeader, GetPeers());
+            foreach (var change in _core.Plan(schedules, input))
+            {
+                var declaration = _core.FindDeclaration(change.Name);
+                _ = driver.Context.Scheduler.StartApplicationCode(() => ProposeAsync(change, declaration, schedules)); // reports its end to the core
+            }
+
+            return _planAt = TimeMath.Min(_planAt, now + TimeSpan.FromMilliseconds(Math.Max(1, _core.NextDue - input.Wall)));
+        }
+    }
+
+    /// <summary>Reads the schedules from the local replica, ordered by name.</summary>
+    public List<JobSchedule> List() => [.. Read().All.Values.Where(static stored => stored.IsListed()).Select(static stored => new JobSchedule(stored))];
+
+    public async ValueTask SetAsync(ScheduleDeclaration schedule, PreparedJob job, CancellationToken cancellationToken)
+    {
+        RequireUndeclared(schedule.Name, isDeclaredByPeer: false);
+        await UpdateAsync(schedule.Name, Set, cancellationToken).ConfigureAwait(false);
+
+        ScheduleChange Set(StoredSchedule? stored)
+        {
+            var value = stored?.Redefine(schedule.Rule, schedule.Calendar, driver.WallTime) ?? new StoredSchedule(schedule.Name, schedule.Rule).MoveTo(driver.WallTime, schedule.Calendar);
+            return new(value.Name, value.Version, value with { Job = job, Application = 0, Declarer = 0 });
+        }
+    }
+
+    public ValueTask<bool> TriggerAsync(string name, CancellationToken cancellationToken) =>
+        ModifyAsync(name, static stored => stored with { Triggers = stored.Triggers + 1 }, cancellationToken);
+
+    public ValueTask<bool> PauseAsync(string name, CancellationToken cancellationToken) =>
+        ModifyAsync(name, static stored => stored with { IsPaused = true }, cancellationToken);
+
+    public ValueTask<bool> ResumeAsync(string name, CancellationToken cancellationToken) => ModifyAsync(name, Resume, cancellationToken);
+
+    /// <exception cref="InvalidOperationException">A running release declares the schedule.</exception>
+    public ValueTask<bool> RemoveAsync(string name, CancellationToken cancellationToken)
+    {
+        return ModifyAsync(name, Remove, cancellationToken);
+
+        StoredSchedule? Remove(StoredSchedule stored)
+        {
+            RequireUndeclared(name, isDeclaredByPeer: GetPeers().Contains(stored.Declarer));
+            return null;
+        }
+    }
+
+    private static ulong Hash(PeerId peer) => LevelOneSchedules.Hash(peer.ToString(null, null));
+
+    private HashSet<ulong> GetPeers() => [.. driver.Group.Bonds.Select(static bond => Hash(bond.PeerId))];
+
+    private ScheduleSet Read() => driver.Read(static table => table.GetSchedules());
+
+    private StoredSchedule Resume(StoredSchedule stored)
+    {
+        if (!stored.IsPaused)
+            return stored;
+        CronCalendar? calendar;
+        lock (_lock)
+            calendar = _core.FindDeclaration(stored.Name) is { } declaration && declaration.Matches(stored) ? declaration.Calendar : CronCalendar.Find(stored.Rule);
+        return calendar is not null ? stored.MoveTo(Math.Max(stored.After, driver.WallTime), calendar) with { IsPaused = false } : throw new InvalidOperationException(
+            $"The schedule \"{stored.Name}\" was not resumed, because this host does not have the time zone \"{stored.Rule.Zone}\". Install the time zone data (tzdata).");
+    }
+
+    private void RequireUndeclared(string name, bool isDeclaredByPeer)
+    {
+        lock (_lock)
+        {
+            if (isDeclaredByPeer || _core.FindDeclaration(name) is not null)
+                throw new InvalidOperationException(
+                    $"The schedule \"{name}\" is declared with AddRecurringJob, so the application would restore it. Pause the schedule, or change the declaration.");
+        }
+    }
+
+    private ValueTask<bool> ModifyAsync(string name, Func<StoredSchedule, StoredSchedule?> modify, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        return UpdateAsync(name, stored => stored?.IsListed() == true ? new(name, stored.Version, modify(stored)) : null, cancellationToken);
+    }
+
+    /// <summary>Repeats a compare-and-swap until it succeeds. Returns false if <paramref name="plan"/> returns no change.</summary>
+    private async ValueTask<bool> UpdateAsync(string name, Func<StoredSchedule?, ScheduleChange?> plan, CancellationToken cancellationToken)
+    {
+        await driver.OperateAsync(Barrier, cancellationToken).ConfigureAwait(false);
+        while (plan(Read().All.GetValueOrDefault(name)) is { } change)
+        {
+            if (await WriteAsync(change, cancellationToken).ConfigureAwait(false) == JobReply.Accepted)
+            {
+                PlanSoon();
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private ValueTask<int> WriteAsync(ScheduleChange change, CancellationToken cancellationToken) =>
+        driver.ControlAsync(new JobControl(ControlVerb.ChangeSchedule) { Schedule = change.WithToken(driver.Context.Random.NextUInt64()) }, cancellationToken);
+
+    [SuppressMessage("Design", "CA1031", Justification = "The application's payload factory may throw any exception, and the change is retried.")]
+    private async Task ProposeAsync(ScheduleChange change, ScheduleDeclaration? declaration, ScheduleSet schedules)
+    {
+        bool? isAccepted = null;
+        try
+        {
+            if (change is { RunAt: > 0, Value.Job: null })
+                change = change with { Job = declaration?.CreateJob?.Invoke(declaration.Calendar.ToLocalTime(change.RunAt)) };
+            var reply = schedules.ToLevelOne(change, driver.WallTime, driver.Group.Time.NextStamp) switch
+            {
+                ({ } job, _) => driver.EnqueueAsync(job, change.Job?.Details ?? default, CancellationToken.None),
+                (_, { } operation) => driver.OperateAsync(operation, CancellationToken.None),
+                _ => WriteAsync(change, CancellationToken.None),
+            };
+            isAccepted = await reply.ConfigureAwait(false) == JobReply.Accepted;
+            if (isAccepted == true && change.Value is { } value && schedules.All.GetValueOrDefault(value.Name) is var old && (old?.Rule, old?.RetiredAt) != (value.Rule, value.RetiredAt))
+                JobsLog.ScheduleChanged(driver.Logger, driver.Name, SettingText.Visible(value.Name), value.RetiredAt == 0 ? $"set to {value.Rule.Cron}" : "removed");
+        }
+        catch (Exception error)
+        {
+            if (!driver.IsClosing)
+                JobsLog.OccurrenceDelayed(driver.Logger, error, driver.Name, SettingText.Visible(change.Name));
+        }
+
+        lock (_lock)
+            _core.OnFinished(change.Name, isAccepted, driver.Context.Now);
+        PlanSoon();
+    }
+
+    private void PlanSoon()
+    {
+        lock (_lock)
+            _planAt = TimeMath.Min(_planAt, driver.Context.Now + TimeSpan.FromMilliseconds(MinIntervalMs));
+        driver.Wake();
+    }
+}

@@ -1,0 +1,24 @@
+using Mosaik.Networking;
+
+namespace Mosaik.Jobs.Protocol.Schedules;
+
+/// <summary>A schedule as the application has specified it.</summary>
+internal sealed record ScheduleDeclaration(string Name, ScheduleRule Rule, CronCalendar Calendar, JobOptions JobOptions)
+{
+    /// <summary>Creates the job for an occurrence. The delegate runs application code, so only the driver calls it.</summary>
+    public Func<DateTimeOffset, PreparedJob>? CreateJob { get; init; }
+
+    /// <summary>Validates the application's arguments.</summary>
+    public static ScheduleDeclaration Create(string name, string cron, TimeZoneInfo? timeZone = null, ScheduleOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        OptionCheck.Name(name, nameof(name));
+        (timeZone, options) = (timeZone ?? TimeZoneInfo.Utc, options ?? new());
+        var (calendar, rule) = (CronCalendar.Parse(cron, timeZone), new ScheduleRule(cron, timeZone.Id, options.Missed, options.Overlap));
+        return rule.IsValid()
+            ? new(name, rule, calendar, new() { Key = rule.Overlap == OverlappingRuns.Allow ? null : name, Headers = options.Headers })
+            : throw new ArgumentException($"The expression and the time zone id must have at most {JobLimits.TextLength} characters, and the policies must be defined values.", nameof(cron));
+    }
+
+    public bool Matches(StoredSchedule stored) => stored is { Job: null, RetiredAt: 0 } && stored.Rule == Rule;
+}

@@ -1,0 +1,25 @@
+using System.Collections.Immutable;
+
+namespace Mosaik.Jobs.Protocol.Schedules;
+
+/// <summary>An immutable copy of a queue's schedules, which is cheap to take and can be read without the driver's lock.</summary>
+/// <param name="stored">The schedules that have been written at feature level 2.</param>
+/// <param name="records">The records of feature level 1.</param>
+/// <param name="level">The queue's feature level.</param>
+internal sealed class ScheduleSet(ImmutableSortedDictionary<string, StoredSchedule> stored, Occurrence[] records, int level)
+{
+    /// <summary>All schedules by name, including the retired schedules.</summary>
+    public ImmutableSortedDictionary<string, StoredSchedule> All => field ??= stored.AddRange(
+        LevelOneSchedules.Read(records).Where(schedule => !stored.ContainsKey(schedule.Name)).Select(static schedule => KeyValuePair.Create(schedule.Name, schedule)));
+
+    /// <summary>Converts a change to a request of feature level 1. Returns two nulls if the change must be written at level 2.</summary>
+    public (NewJob? Job, Operation? Operation) ToLevelOne(ScheduleChange change, long wall, long agreed)
+    {
+        // Level 1 evicts its oldest record at the limit, which would lose an occurrence. Leave room for the changes that are in flight.
+        if (level >= 2 || records.Length + ScheduleCore.MaxInFlight >= JobLimits.Schedules || (change.Job is { Body: var body } && JobBody.HasCustomHeaders(body)))
+            return default;
+        return change is { Job: { } job, Value.Rule: var rule }
+            ? (new NewJob(job.Body, 0, LevelOneSchedules.CreateOccurrence(change, rule, wall, agreed)), null)
+            : (null, LevelOneSchedules.CreateDeclaration(change));
+    }
+}

@@ -1,0 +1,48 @@
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Jobs;
+
+/// <content>Runs workers.</content>
+public sealed partial class WorkQueue<T>
+{
+    /// <summary>Runs a worker on this node until it is canceled or this handle is disposed.</summary>
+    /// <remarks>The worker takes jobs only while the other collections and groups that the node has opened are ready.</remarks>
+    /// <param name="handler">Processes a job, as described for <see cref="IWorker{T}.RunAsync"/>.</param>
+    /// <param name="options">The consumer group, concurrency and retry settings, or null for the defaults.</param>
+    /// <param name="cancellationToken">Stops the worker. Jobs that outlast <see cref="WorkerOptions.DrainTimeout"/> go to other workers.</param>
+    /// <returns>A task that completes when all handlers have returned. Cancellation completes it normally.</returns>
+    /// <exception cref="InvalidOperationException">This node already has a worker in the consumer group, or the queue has too many groups.</exception>
+    /// <exception cref="MosaikException">The queue has failed on this node, for example because of a disk error.</exception>
+    public Task ProcessAsync(Func<Job<T>, CancellationToken, Task> handler, WorkerOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(handler);
+        (options ??= new WorkerOptions()).Validate();
+        var route = new JobRoute<T>(options, handler);
+        return RunWorkerAsync(_ => route, options, cancellationToken);
+    }
+
+    /// <summary>Runs a worker that selects a handler for each payload. <paramref name="findRoute"/> returns null if there is no handler.</summary>
+    internal async Task RunWorkerAsync(Func<T, JobRoute<T>?> findRoute, WorkerOptions options, CancellationToken cancellationToken)
+    {
+        // On a development node, a crash usually means that the developer has stopped debugging.
+        if (Driver.Context.Policy.IsSoleNode && options.MaxCrashes == new WorkerOptions().MaxCrashes)
+            options = options with { MaxCrashes = int.MaxValue };
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closing.Token);
+        await OpenDriver.ProcessAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler) { Owner = this }, stop.Token).ConfigureAwait(false);
+
+        PreparedHandler Prepare(JobExecution execution)
+        {
+            var job = new Job<T>(execution, _values.Decode(new JobBody(execution.Job.Body).Payload, execution.Job.Number));
+            if (findRoute(job.Value) is { } route)
+                return new(route.Policy, token => route.RunAsync(job, token));
+
+            // A group also holds the jobs from before its subscription. A job that another release of the group subscribes to must stay.
+            var type = JobTypeNames<T>.Get(job.Value?.GetType() ?? typeof(T));
+            return Driver.Read(table => table.FindGroup(options.ConsumerGroup)?.Policy.Subscription.Includes(type)) == false
+                ? new(options, static _ => Task.CompletedTask)
+                : throw new InvalidOperationException($"The consumer group \"{options.ConsumerGroup}\" has no handler for the type {type} in this release. Add it with AddHandler.");
+        }
+    }
+}

@@ -1,0 +1,147 @@
+using System.Text.Json.Serialization;
+using System.Threading.Channels;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Mosaik.Collections;
+using Mosaik.Groups;
+using Mosaik.Jobs;
+using Mosaik.Networking;
+
+namespace Mosaik.Hosting.Tests;
+
+/// <summary>Handlers per type, middleware, independent modules, and the start and stop of background work.</summary>
+public sealed class JobHandlerTests
+{
+    private readonly Channel<string> _notes = Channel.CreateUnbounded<string>();
+
+    [Fact]
+    public async Task Modules_add_handlers_with_their_own_policies_and_share_headers_and_middleware()
+    {
+        using var host = Build(static services =>
+        {
+            AddQueue(services).AddHandler<Mail, Handler>().AddMiddleware<Tenant>().AddHeaders(static (_, headers) => headers["tenant"] = "ambient");
+            AddQueue(services).AddHandler<Scan, Handler>(static options => options with { MaxAttempts = 1, DiscardsFailedJobs = true });
+            AddQueue(services).AddHandler<Mail, Handler>(consumerGroup: "audit");
+        });
+        await host.StartAsync();
+        var queue = host.Services.GetRequiredService<WorkQueue<Work>>();
+
+        await queue.EnqueueAsync(new Mail());
+        Assert.Equal(["mail ambient", "mail ambient"], [await NextAsync(), await NextAsync()]);
+        await queue.EnqueueAsync(new Scan(), new() { Id = "scan" });
+        Assert.Equal(JobState.Discarded, (await queue.WaitAsync("scan").AsTask().WaitAsync(BusyMachine.Timeout))?.State);
+        await queue.EnqueueAsync(new UrgentMail(), new() { Headers = new Dictionary<string, string> { ["tenant"] = "7" } });
+        Assert.Equal(["mail 7", "mail 7"], [await NextAsync(), await NextAsync()]);
+        Assert.Equal(["mail", "urgent"], queue.Driver.Read(static table => table.FindGroup("audit")?.Policy.Subscription.Types ?? []));
+        await host.StopAsync();
+    }
+
+    [Fact]
+    public async Task A_shutdown_lets_the_running_job_finish()
+    {
+        using var host = Build(static services => AddQueue(services).AddWorker<DrainingWorker>());
+        await host.StartAsync();
+        var queue = host.Services.GetRequiredService<WorkQueue<Work>>();
+        await queue.EnqueueAsync(new Mail());
+        await NextAsync();
+
+        await host.StopAsync();
+
+        Assert.True(queue.GetStatistics().ConsumerGroups is [{ Completed: 1, Waiting: 0 }]);
+    }
+
+    [Fact]
+    public async Task Workers_and_leader_only_services_start_when_no_open_collection_is_unready()
+    {
+        using var host = Build(static services =>
+        {
+            services.AddMosaik().AddGroup("leader", Hosts.FastElection).AddLeaderOnly<LeaderService>("leader")
+                .AddTable<string, int>("missing", static options => options with { AllowBootstrap = false });
+            AddQueue(services).AddHandler<Mail, Handler>();
+        });
+        await host.StartAsync();
+        await host.Services.GetRequiredService<Group<Unit, Unit, Unit>>().When.IsLeader().WaitAsync(BusyMachine.Timeout);
+        var queue = host.Services.GetRequiredService<WorkQueue<Work>>();
+        await queue.EnqueueAsync(new Mail(), new() { Id = "mail" });
+        Assert.Equal(JobState.Waiting, (await queue.GetStatusAsync("mail"))?.State);
+        Assert.Equal(0, _notes.Reader.Count);
+
+        await host.Services.GetRequiredService<Table<string, int>>().DisposeAsync();
+
+        Assert.Equal(["leader", "mail "], new[] { await NextAsync(), await NextAsync() }.Order(StringComparer.Ordinal));
+        await host.StopAsync();
+    }
+
+    [Fact]
+    public async Task Contradictory_registrations_are_refused()
+    {
+        var services = new ServiceCollection();
+        AddQueue(services.AddMosaik("shop").Services).AddHandler<Mail, Handler>();
+        Assert.Throws<InvalidOperationException>(() => services.AddMosaik("other"));
+        Assert.Throws<InvalidOperationException>(() => services.AddMosaik().AddWorkQueue<Mail>("work"));
+        Assert.Throws<InvalidOperationException>(() => AddQueue(services).AddHandler<Mail, Handler>());
+
+        using var host = Build(static services => AddQueue(services).AddHandler<Mail, Handler>(static options => options with { Concurrency = 2 }));
+        Assert.Contains("ConfigureWorker", (await Assert.ThrowsAsync<MosaikConfigurationException>(() => host.StartAsync())).Message, StringComparison.Ordinal);
+    }
+
+    private static WorkQueueBuilder<Work> AddQueue(IServiceCollection services) =>
+        services.AddMosaik().AddWorkQueue<Work>("work", static options => options with { WriteTimeout = BusyMachine.Timeout, Lease = BusyMachine.Timeout });
+
+    private IHost Build(Action<IServiceCollection> addModules) => Hosts.Build(
+        services =>
+        {
+            addModules(services);
+            services.AddSingleton(_notes).AddScoped<Tenant>().Configure<HostOptions>(static options => options.ShutdownTimeout = BusyMachine.Timeout);
+            services.AddMosaik("shop", Hosts.FastShutdown);
+        },
+        "Replicas=1",
+        $"Groups:leader:Key={Hosts.GroupKey}");
+
+    private Task<string> NextAsync() => _notes.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);
+
+    [JsonDerivedType(typeof(Mail), "mail"), JsonDerivedType(typeof(UrgentMail), "urgent"), JsonDerivedType(typeof(Scan), "scan")]
+    public abstract record Work;
+
+    public record Mail : Work;
+
+    public sealed record UrgentMail : Mail;
+
+    public sealed record Scan : Work;
+
+    private sealed class Tenant : IJobMiddleware<Work>
+    {
+        public string? Name { get; private set; }
+
+        public Task RunAsync(Job<Work> job, Func<Task> runNext, CancellationToken cancellationToken)
+        {
+            Name = job.Headers["tenant"];
+            return runNext();
+        }
+    }
+
+    private sealed class Handler(Channel<string> notes, Tenant tenant) : IWorker<Mail>, IWorker<Scan>
+    {
+        private readonly string? _tenantAtConstruction = tenant.Name;
+
+        public Task RunAsync(Job<Mail> job, CancellationToken cancellationToken) => notes.Writer.WriteAsync($"mail {_tenantAtConstruction}", cancellationToken).AsTask();
+
+        public Task RunAsync(Job<Scan> job, CancellationToken cancellationToken) => throw new IOException();
+    }
+
+    /// <summary>Keeps using the queue until the shutdown has withdrawn the worker.</summary>
+    private sealed class DrainingWorker(Channel<string> notes, WorkQueue<Work> queue) : IWorker<Work>
+    {
+        public async Task RunAsync(Job<Work> job, CancellationToken cancellationToken)
+        {
+            await notes.Writer.WriteAsync("started", cancellationToken);
+            while (queue.GetStatistics().ConsumerGroups[0].Workers > 0)
+                await queue.GetStatusAsync("any", cancellationToken);
+        }
+    }
+
+    private sealed class LeaderService(Channel<string> notes) : BackgroundService
+    {
+        protected override Task ExecuteAsync(CancellationToken stoppingToken) => notes.Writer.WriteAsync("leader", stoppingToken).AsTask();
+    }
+}

@@ -1,0 +1,189 @@
+using Mosaik.Jobs;
+using Mosaik.Jobs.Protocol.Schedules;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Jobs;
+
+/// <summary>Handlers and schedules on complete nodes in virtual time.</summary>
+public sealed class WorkerTests : IDisposable
+{
+    private readonly SimulatedWorld _world = new(seed: 65);
+    private readonly List<Network> _nodes = [];
+    private readonly List<Job<string>> _seen = [];
+
+    private IEnumerable<string> Findings => _nodes[0].Local.Findings.Read().Select(static finding => finding.Code);
+
+    public void Dispose() => _world.Dispose();
+
+    [Fact]
+    public void A_stop_takes_no_job_finishes_short_jobs_and_returns_a_job_that_swallows_the_cancellation() => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1))[0];
+        using var stop = new CancellationTokenSource();
+        var worker = ProcessAsync(queue, new() { Concurrency = 3, DrainTimeout = TimeSpan.FromSeconds(10) }, LoopAsync, stop.Token);
+        await queue.EnqueueAsync("short");
+        await queue.EnqueueAsync("endless");
+        await PassAsync(1);
+        var stoppedAt = _world.Time.GetUtcNow();
+        stop.Cancel();
+        await queue.EnqueueAsync("late");
+        await worker;
+
+        Assert.InRange((_world.Time.GetUtcNow() - stoppedAt).TotalSeconds, 10, 12);
+        Assert.Equal(2, _seen.Count);
+        Assert.Equal([("endless", 0), ("late", 0)], queue.GetJobs(JobState.Waiting).Jobs.Select(job => (queue.GetValue(job), job.Attempts)));
+
+        async Task LoopAsync(Job<string> job, CancellationToken token)
+        {
+            for (var i = 0; !token.IsCancellationRequested && (i < 5 || job.Value == "endless"); i++)
+                await PassAsync(1);
+        }
+    });
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_timeout_fails_the_attempt_even_if_the_handler_hangs(bool hangs) => _world.Run(async () =>
+    {
+        var (queue, release) = ((await OpenAsync(1))[0], new Waiting.Completion(_nodes[0].Groups.Context.Scheduler));
+        _ = ProcessAsync(queue, new() { Concurrency = 2, MaxAttempts = 2, Timeout = TimeSpan.FromSeconds(3) }, (_, token) => release.WaitAsync(hangs ? default : token).AsTask());
+        await queue.EnqueueAsync("slow");
+        await PassAsync(20);
+
+        Assert.Equal([1, 2], _seen.Select(static job => job.Attempt));
+        Assert.StartsWith("System.TimeoutException", Assert.Single(queue.GetDeadLetters()).Error, StringComparison.Ordinal);
+        Assert.Equal(hangs, Findings.Contains("handler-hung"));
+        Assert.False(hangs && await _seen[0].CompleteAsync());
+        release.TrySetResult();
+        await queue.EnqueueAsync("next");
+        await PassAsync(1);
+        Assert.Equal(1, queue.GetStatistics().ConsumerGroups[0].Completed);
+        Assert.DoesNotContain("handler-hung", Findings);
+    });
+
+    [Fact]
+    public void Backpressure_uses_up_no_attempt() => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1))[0];
+        var small = _nodes[0].Jobs.WorkQueue<string>("small", new() { MaxBytes = 1024, WriteTimeout = TimeSpan.FromSeconds(1) });
+        _ = ProcessAsync(queue, new() { MaxAttempts = 1 }, (_, token) => small.EnqueueAsync(new string('x', 600), null, token).AsTask());
+        for (var i = 0; i < 5; i++)
+            await queue.EnqueueAsync("job");
+        await PassAsync(30);
+        Assert.InRange(_seen.Count, 10, 40);
+
+        _ = small.ProcessAsync(static (_, _) => Task.CompletedTask);
+        await PassAsync(10);
+        Assert.True(queue.GetStatistics().ConsumerGroups is [{ Completed: 5, DeadLetters: 0 }]);
+    });
+
+    [Fact]
+    public void A_worker_and_a_schedule_wait_for_a_table_that_a_rolling_update_adds() => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3);
+        await queues[0].EnqueueAsync("job");
+        _ = _nodes[0].Collections.Table<string, int>("customers");
+        _ = ProcessAsync(queues[0]);
+        queues[0].DeclareSchedules("shop", (ScheduleDeclaration.Create("yearly", "0 0 1 7 *"), static _ => ""));
+        await PassAsync(30);
+        Assert.True(_nodes[0].CheckReadiness().IsReady);
+        Assert.Equal((0, 0), (_seen.Count, queues[1].GetSchedules().Count));
+
+        _nodes.ForEach(static node => node.Collections.Table<string, int>("customers"));
+        await PassAsync(15);
+        Assert.Equal((1, 1), (_seen.Count, queues[1].GetSchedules().Count));
+    });
+
+    [Fact]
+    public void Two_applications_in_the_default_group_are_reported() => _world.Run(async () =>
+    {
+        foreach (var (queue, application) in (await OpenAsync(3)).Zip(["Billing", "Billing", "Shipping"]))
+        {
+            queue.Driver.AnnounceApplication(application);
+            _ = ProcessAsync(queue);
+            await PassAsync(1);
+            Assert.Equal(application == "Shipping", Findings.Contains("shared-default-group"));
+        }
+    });
+
+    [Fact]
+    public void A_stored_schedule_outlives_its_creator_and_can_be_paused_triggered_and_removed() => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3);
+        var (creator, queue) = (queues.FindIndex(static one => one.When.IsLeader().IsMet), queues.First(static one => !one.When.IsLeader().IsMet));
+        _ = ProcessAsync(queue);
+        Assert.False(await queue.PauseScheduleAsync("tenant/7"));
+        Assert.Equal(1, queue.Driver.Read(static table => table.Level));
+        await queues[creator].SetScheduleAsync("tenant/7", "*/20 * * * * *", "mail", options: new() { Headers = new Dictionary<string, string> { ["tenant"] = "7" } });
+        _world.Crash(_nodes[creator]);
+        await PassAsync(40);
+        Assert.Equal([("mail", "7"), ("mail", "7")], _seen.Select(static job => (job.Value, job.Headers["tenant"])));
+
+        Assert.True(await queue.PauseScheduleAsync("tenant/7"));
+        await queue.SetScheduleAsync("tenant/7", "*/10 * * * * *", "changed");
+        Assert.True(await queue.TriggerScheduleAsync("tenant/7"));
+        await PassAsync(40);
+        Assert.True(queue.GetSchedules() is [{ IsPaused: true, IsDeclared: false, NextRun: null, LastRun: not null }]);
+        Assert.True(await queue.ResumeScheduleAsync("tenant/7"));
+        await PassAsync(20);
+        Assert.True(await queue.RemoveScheduleAsync("tenant/7"));
+        await PassAsync(20);
+        Assert.Equal(["changed", "changed", "changed"], _seen.Skip(2).Select(static job => job.Value));
+        Assert.Equal(0, queue.GetStatistics().Bytes);
+    });
+
+    [Fact]
+    public void A_declared_schedule_is_controlled_from_any_node_and_reported_when_its_service_is_gone() => _world.Run(async () =>
+    {
+        var queues = await OpenAsync(3);
+        _ = ProcessAsync(queues[0]);
+        queues[1].DeclareSchedules("shop", (ScheduleDeclaration.Create("tick", "*/20 * * * * *"), static _ => "tick"));
+        await PassAsync(20);
+        await Assert.ThrowsAsync<InvalidOperationException>(() => queues[0].RemoveScheduleAsync("tick").AsTask());
+        await Assert.ThrowsAsync<InvalidOperationException>(() => queues[1].SetScheduleAsync("tick", "* * * * *", "").AsTask());
+        Assert.True(await queues[0].TriggerScheduleAsync("tick"));
+        await PassAsync(20);
+        Assert.Equal(3, _seen.Count);
+
+        await _nodes[1].DisposeAsync();
+        await PassAsync(330);
+        Assert.Contains("schedule-overdue", Findings);
+        Assert.True(await queues[0].RemoveScheduleAsync("tick"));
+        await PassAsync(2);
+        Assert.DoesNotContain("schedule-overdue", Findings);
+    });
+
+    [Theory, InlineData(OverlappingRuns.Wait, 1, 2), InlineData(OverlappingRuns.Skip, 1, 0), InlineData(OverlappingRuns.Allow, 3, 0)]
+    public void The_overlap_policy_applies_while_a_run_continues(OverlappingRuns policy, int running, int waiting) => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1))[0];
+        _ = ProcessAsync(queue, new() { Concurrency = 8 }, static (_, token) => new TaskCompletionSource().Task.WaitAsync(token));
+        await queue.SetScheduleAsync("slow", "*/10 * * * * *", "", options: new() { Overlap = policy });
+        await PassAsync(30);
+
+        Assert.Equal((running, waiting), (_seen.Count, queue.GetJobs(JobState.Waiting).Jobs.Count));
+    });
+
+    private Task ProcessAsync(WorkQueue<string> queue, WorkerOptions? options = null, Func<Job<string>, CancellationToken, Task>? handler = null, CancellationToken stop = default)
+    {
+        return queue.ProcessAsync(RunAsync, options, stop);
+
+        Task RunAsync(Job<string> job, CancellationToken token)
+        {
+            _seen.Add(job);
+            return handler?.Invoke(job, token) ?? Task.CompletedTask;
+        }
+    }
+
+    private Task PassAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
+
+    /// <summary>Opens the queue on each replica, and returns about 3 s after a multiple of 20 s, between the occurrences of the schedules.</summary>
+    private async Task<List<WorkQueue<string>>> OpenAsync(int replicas)
+    {
+        for (var i = 0; i < replicas; i++)
+            _nodes.Add(await _world.StartAsync("jobs", new() { Replicas = replicas }));
+        var queues = _nodes.ConvertAll(static node => node.Jobs.WorkQueue<string>("jobs"));
+        foreach (var queue in queues)
+            await queue.When.Online();
+        await PassAsync(23 - (_world.Time.GetUtcNow().Second % 20));
+        return queues;
+    }
+}
