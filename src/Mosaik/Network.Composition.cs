@@ -10,6 +10,7 @@ using Mosaik.Discovery.Driver.Rust;
 using Mosaik.Discovery.Gossip;
 using Mosaik.Discovery.Gossip.Driver;
 using Mosaik.Groups;
+using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Quotas.Driver;
 using Mosaik.Groups.Quotas.Protocol;
@@ -219,6 +220,7 @@ public sealed partial class Network
         };
         var subsystem = new GroupsSubsystem(Local, context);
         _groups = subsystem.Groups;
+        context.Backup = _options.ParseBackupSettings() is { } backup ? new NodeBackup(_groups, backup) : null;
         var services = new ServiceRegistry(_groups);
         _collections = new NetworkCollections(services, Streams, LoggerOf("Collections"));
         _groups.BeforeLeaving = services.BeforeLeavingAsync;

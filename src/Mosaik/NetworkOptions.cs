@@ -21,7 +21,7 @@ using Mosaik.Streams;
 namespace Mosaik;
 
 /// <summary>Options for a node (<see cref="Network"/>). The record is immutable, and every option has a default.</summary>
-public sealed record NetworkOptions
+public sealed partial record NetworkOptions
 {
     /// <summary>
     /// A display name for this node, at most 64 characters. The name is not authenticated and does not have to be unique. If a name is set,
@@ -350,6 +350,7 @@ public sealed record NetworkOptions
                     $"is set, but {nameof(Peers)} contains a dns: entry; a relay can find a peer only by its id");
         }
 
+        ParseBackupSettings();
         CheckKey(Key, nameof(Key));
         CheckKey(PreviousKey, nameof(PreviousKey));
         if (PreviousKey is not null && Key is null)

@@ -1,3 +1,4 @@
+using Mosaik.Simulation.Backups;
 using Mosaik.Simulation.Broadcasts;
 using Mosaik.Simulation.Caching;
 using Mosaik.Simulation.Clocks;
@@ -32,6 +33,7 @@ internal static class Worlds
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ClocksWorldKind(), new MigrationsWorldKind(),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true),
+        FaultyStoreScenario.World, RestoreScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter];
 
     private static readonly IWorld[] Variants =

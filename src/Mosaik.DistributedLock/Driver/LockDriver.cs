@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.DistributedLock.Protocol;
 using Mosaik.Groups;
+using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Primitives;
 using Mosaik.Services.Driver.Sessions;
 using Mosaik.Waiting;
@@ -169,7 +170,7 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
 
     /// <summary>Adapts the lock table to the state machine interfaces. A query returns the number of requests in the table.</summary>
     [WireName("mosaik::locks")]
-    private sealed class Machine(LockDriver driver) : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>
+    private sealed class Machine(LockDriver driver) : IStateMachine<LockCommand, Unit, int>, ISnapshotable, IResettable, IFeatureLevels<LockCommand>, IKeepAlives<LockCommand>
     {
         private readonly LockTableCore _table = new(driver._session);
 
@@ -189,6 +190,8 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
 
             driver.Wake();
         }
+
+        public bool IsKeepAlive(LockCommand command) => command.Verb == LockVerb.Renew;
 
         public void Reset() => Load([]);
 

@@ -125,6 +125,10 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             Format = registration.Format ?? settings.Format ?? (registration.IsCluster ? DatumFormat.Json() : DatumFormat.Postcard),
             Zone = settings.Zone,
             ClusterId = settings.ClusterId,
+            Backup = settings.Backup,
+            RestoreFrom = settings.RestoreFrom,
+            BackupKey = settings.BackupKey,
+            PreviousBackupKey = settings.PreviousBackupKey,
             MemoryQuota = settings.MemoryQuota,
             DiskQuota = settings.DiskQuota,
             DataDirectory = DataDirectoryOf(settings),
@@ -145,6 +149,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
         {
             Discovery = options.Discovery with { Tags = [.. settings.Tags] },
             Groups = options.Groups with { ElectionTimeout = settings.ElectionTimeout },
+            BackupRetention = settings.BackupRetention ?? options.BackupRetention,
             ShutdownTimeout = settings.ShutdownTimeout ?? options.ShutdownTimeout,
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,

@@ -4,11 +4,11 @@ using Mosaik.Primitives;
 namespace Mosaik.Hosting.Settings;
 
 /// <summary>
-/// Parses and formats durations in settings and on the command line: a number with ms, s, m or h (seconds by default), or <c>00:00:05</c>.
+/// Parses and formats durations in settings and on the command line: a number with ms, s, m, h or d (seconds by default), or <c>00:00:05</c>.
 /// </summary>
 internal static class DurationText
 {
-    private static readonly (string Unit, double Seconds)[] Units = [("ms", 0.001), ("s", 1), ("m", 60), ("h", 3600)];
+    private static readonly (string Unit, double Seconds)[] Units = [("ms", 0.001), ("s", 1), ("m", 60), ("h", 3600), ("d", 86_400)];
 
     public static TimeSpan Parse(string text) =>
         TryParse(text, out var duration) ? duration : throw new FormatException($"\"{text}\" is not a duration such as 20s, 2.5s or 500ms");

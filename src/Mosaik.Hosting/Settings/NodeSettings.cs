@@ -15,6 +15,7 @@ internal sealed record NodeSettings
     [
         "Network", "Secret", "Listen", "Peers", "Key", "PreviousKey", "Replicas", "Zone", "Format", "Mdns", "DhtNodes", "Relays", "RelayToken", "RelayOnly",
         "ClusterId", "MemoryQuota", "DiskQuota",
+        "Backup", "RestoreFrom", "BackupRetention", "BackupKey", "PreviousBackupKey",
         "PortMapping", "PortGuessing", "Tags", "ShutdownTimeout", "ElectionTimeout", "MaxDatagramSize", "CongestionControl", "DataDirectory", "Name",
         "Groups", "Collections", "Locks", "Networks", "Allow",
     ];
@@ -44,6 +45,16 @@ internal sealed record NodeSettings
     public string? Zone { get; init; }
 
     public string? ClusterId { get; init; }
+
+    public string? Backup { get; init; }
+
+    public string? RestoreFrom { get; init; }
+
+    public string? BackupKey { get; init; }
+
+    public string? PreviousBackupKey { get; init; }
+
+    public TimeSpan? BackupRetention { get; init; }
 
     public string? MemoryQuota { get; init; }
 
@@ -111,6 +122,11 @@ internal sealed record NodeSettings
             Replicas = section.Value(nameof(Replicas), ReadReplicas, null),
             Zone = section.Value<string?>(nameof(Zone), ReadName, null),
             ClusterId = section.Value<string?>(nameof(ClusterId), ReadClusterId, null),
+            Backup = section.Value<string?>(nameof(Backup), SettingText.Read, null),
+            RestoreFrom = section.Value<string?>(nameof(RestoreFrom), SettingText.Read, null),
+            BackupKey = section.Value<string?>(nameof(BackupKey), SettingText.Read, null),
+            PreviousBackupKey = section.Value<string?>(nameof(PreviousBackupKey), SettingText.Read, null),
+            BackupRetention = section.Value(nameof(BackupRetention), static text => (TimeSpan?)DurationText.Parse(text), null),
             MemoryQuota = section.Value<string?>(nameof(MemoryQuota), ReadQuota, null),
             DiskQuota = section.Value<string?>(nameof(DiskQuota), ReadQuota, null),
             Format = section.Value(nameof(Format), FormatText.Parse, null),

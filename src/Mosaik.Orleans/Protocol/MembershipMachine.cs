@@ -1,4 +1,5 @@
 using Mosaik.Groups;
+using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -20,7 +21,8 @@ internal enum MembershipReply
 /// <param name="capacity">The maximum number of rows. In a full table, a new silo evicts the silo that has been dead the longest.</param>
 [WireName("mosaik::orleans_members")]
 internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacity)
-    : IStateMachine<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply>, ISnapshotable, IResettable, IFeatureLevels<MembershipCommand>
+    : IStateMachine<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply>, ISnapshotable, IResettable, IFeatureLevels<MembershipCommand>,
+    IKeepAlives<MembershipCommand>
 {
     public const int Capacity = 10_000;
 
@@ -57,6 +59,8 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
 
         return MembershipReply.Done;
     }
+
+    public bool IsKeepAlive(MembershipCommand command) => command is MembershipCommand.Alive or MembershipCommand.Sweep;
 
     public void Reset()
     {

@@ -56,6 +56,9 @@ public partial class Group<TCommand, TQuery, TResult>
         return obstacle;
     }
 
+    /// <inheritdoc cref="Backups.Driver.GroupBackup.IsIncomplete"/>
+    internal void DeferBackupWhile(Func<bool> isIncomplete) => _driver.Backup?.IsIncomplete = isIncomplete;
+
     /// <inheritdoc cref="Mosaik.Groups.Driver.Calls.SealHolders.AddHolders"/>
     internal void AddSealHolders(int delta)
     {

@@ -54,6 +54,7 @@ internal sealed partial class GroupDriver
         if (gate.NeedsTime)
             gate.RecordTime(WallTime, _context.Now, _batches.Current);
         Journal?.History = gate.Claim.History;
+        Backup?.EndStep(_core, gate);
     }
 
     /// <summary>

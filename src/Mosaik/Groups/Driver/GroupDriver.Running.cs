@@ -1,3 +1,4 @@
+using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Reporting;
 using Mosaik.Groups.Persistence.Driver;
@@ -19,6 +20,9 @@ internal sealed partial class GroupDriver
     public GroupQuota Quota => _membership.Quota;
 
     public SealHolders Seal => _membership.Seal;
+
+    /// <inheritdoc cref="GroupMembership.Backup"/>
+    public GroupBackup? Backup => _membership.Backup;
 
     private JournalDriver? Journal => _membership.Journal;
 
@@ -65,6 +69,8 @@ internal sealed partial class GroupDriver
         _tail.Release();
         Terminate(cause);
         await _membership.CloseAsync(cause).ConfigureAwait(false);
+        if (Backup is { } backup)
+            await backup.DisposeAsync().ConfigureAwait(false);
     }
 
     private async Task RunStepsAsync()
@@ -91,6 +97,7 @@ internal sealed partial class GroupDriver
                 DiscardState(yield);
             _core = new RaftCore(settings, _parts.Log, _parts.Machine, _context.Random, _parts.Sync);
             _calls.Attach(_core, _batches.Current);
+            Backup?.Attach(_core);
             _tail.Apply(_core);
             opened?.Load(_parts.Sync?.State);
             if (opened is null)

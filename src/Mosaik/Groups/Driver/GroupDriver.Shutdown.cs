@@ -66,6 +66,8 @@ internal sealed partial class GroupDriver
         // The loop keeps running until every bond (connection to another member) has reported that it is closed.
         await _loop.PostAsync(_bonds.Close).ConfigureAwait(false);
         await _bonds.WhenStoppedAsync().ConfigureAwait(false);
+        if (isGraceful && Backup is { } backup)
+            await backup.FlushAsync().ConfigureAwait(false);
         _shutdown.StopLoop();
         _loop.Wake();
         await _running.ConfigureAwait(false);

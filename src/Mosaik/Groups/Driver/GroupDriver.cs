@@ -1,4 +1,5 @@
 using Mosaik.Discovery;
+using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
@@ -64,7 +65,11 @@ internal sealed partial class GroupDriver : IBondObserver
         var (settings, log, machine, sync) = _parts = parts;
         _context = context;
         _shutdown = new GroupShutdown(context.Scheduler);
-        _membership = new GroupMembership(context, listing, data, () => _shutdown.IsLeaving) { Quota = new(context, machine.LargeState) };
+        _membership = new GroupMembership(context, listing, data, () => _shutdown.IsLeaving)
+        {
+            Quota = new(context, machine.LargeState),
+            Backup = context.Node.Backup is { } backup && GroupBackup.FindExclusion(context) is null ? new GroupBackup(backup, context, parts) : null,
+        };
         _loop = context.Loop;
         _tail = new(context.Node.Memory, _loop);
         _onFailed = onFailed;
@@ -244,6 +249,8 @@ internal sealed partial class GroupDriver : IBondObserver
             RequestSeal(isSealed: false);
         PollLeaderActivity();
         _bonds.Advance();
+        if (Gate is { } gate)
+            Backup?.Restore.Advance(gate, _batches.Current);
         _membership.Advance(_core, _bonds);
         _core.SetAllMembersBonded(_core.MayStartEarly && _membership.MayBootstrap && _bonds.AreAllMembersBonded(), _context.Now, _batches.Current);
         _core.Advance(_context.Now, _batches.Current);

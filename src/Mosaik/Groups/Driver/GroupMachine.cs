@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
+using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Traces;
 using Mosaik.Groups.Protocol;
@@ -241,6 +242,10 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
 
     /// <inheritdoc/>
     public bool IsWrite(ReadOnlySpan<byte> command) => !(Machine is IHousekeeping machine && TryUnwrap(ref command, out _) && machine.IsHousekeeping(command));
+
+    /// <inheritdoc/>
+    public bool IsKeepAlive(ReadOnlySpan<byte> command) =>
+        Machine is IKeepAlives<TCommand> machine ? TryDecode(command, out _, out var decoded) && machine.IsKeepAlive(decoded) : !IsWrite(command);
 
     /// <inheritdoc/>
     public bool TryReset()

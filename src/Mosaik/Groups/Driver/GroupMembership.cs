@@ -1,3 +1,4 @@
+using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Calls;
 using Mosaik.Groups.Driver.Definitions;
@@ -56,6 +57,9 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
 
     public required GroupQuota Quota { get; init; }
 
+    /// <summary>The group's continuous backup and restore, or null if the node has neither or the group is excluded.</summary>
+    public GroupBackup? Backup { get; init; }
+
     public SealHolders Seal { get; } = new();
 
     /// <summary>The journal of the current member, or null if it has no open directory.</summary>
@@ -74,8 +78,10 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     public bool MayBootstrap => _definition.Bootstrap?.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
 
     /// <summary>When <see cref="Advance"/> has to be called again.</summary>
-    public TimeSpan NextDeadline =>
-        _fault is not null && !isLeaving() && _retry.Deadline < _definition.NextDeadline ? _retry.Deadline : _definition.NextDeadline;
+    public TimeSpan NextDeadline => Restoring is not null ? TimeSpan.MaxValue
+        : _fault is not null && !isLeaving() && _retry.Deadline < _definition.NextDeadline ? _retry.Deadline : _definition.NextDeadline;
+
+    private GroupSuspension? Restoring => Backup?.Restore.Suspension;
 
     private GroupSuspension? Conflict => _definition.Conflict ?? context.Layouts?.Conflict;
 
@@ -126,18 +132,22 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// </summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
+        if (Restoring is not null)
+            return;
         context.Layouts?.Advance(core, bonds);
-        _definition.Advance(core, bonds);
+        _definition.Advance(core, bonds, Backup?.Restore);
         core.Permit(_definition.Bootstrap?.Permit ?? BootstrapPermit.Bounded);
         MustRestart |= !isLeaving() && (_definition.Resolution.Id != context.GroupId || _definition.Bootstrap is { ConvertsSeed: true }
             || (_fault is null ? data is not null && Journal is null && Conflict is null : context.Now >= _retry.Deadline));
+        if (_definition.Bootstrap is { Restores: true } && !MustRestart && Conflict is null && core is { Leader: null, LogPosition.Index.IsZero: true })
+            Backup?.Restore.Begin();
         UpdateSuspension(bonds);
     }
 
     /// <summary>Suspends or resumes the connections to other members, depending on configuration conflicts and the state of the disk.</summary>
     public void UpdateSuspension(BondManager bonds)
     {
-        var suspension = Conflict ?? _fault ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
+        var suspension = Conflict ?? Restoring ?? _fault ?? Journal?.Outage ?? Quota.CheckCapacity(bonds.All);
         if (!ReferenceEquals(suspension, Suspension))
             Report(suspension);
         Suspension = suspension;
@@ -148,7 +158,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// <summary>Updates the local peer entry and returns the status to publish. Runs at the end of each loop iteration.</summary>
     public RaftStatus Publish(RaftCore core)
     {
-        if (!MustRestart)
+        // A restoring member stays listed as a voter, so that the other voters wait for it instead of starting a second restore.
+        if (!MustRestart && Restoring is null)
             _definition.Announce(core, isStored: Journal is not null);
         var status = core.Status with { History = Gate?.Claim.History, Conflict = Gate?.Conflict };
         if (core.IsUnloaded)
@@ -166,7 +177,7 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
                 IsVoterSetComplete = false,
                 Suspension = status.Suspension is null ? Suspension : (Suspension ?? status.Suspension) with { LacksState = true },
             }
-            : _definition.Bootstrap?.Reason is { } reason ? status with { BootstrapObstacle = reason } : status;
+            : _definition.Bootstrap is { Reason: { } reason } decision ? status with { BootstrapObstacle = reason, AwaitsBackup = decision.AwaitsBackup } : status;
     }
 
     /// <summary>
@@ -227,7 +238,9 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
 
     private void Report(GroupSuspension? suspension)
     {
-        if (suspension is null)
+        if (ReferenceEquals(suspension, GroupRestore.Loading))
+            BackupLog.Restoring(context.Logger, context.GroupId);
+        else if (suspension is null)
             DefinitionsLog.Resumed(context.Logger, context.GroupId);
         else if (suspension.Kind == SuspensionKind.Rejoining)
             DefinitionsLog.Rejoining(context.Logger, context.GroupId, suspension.Reason);

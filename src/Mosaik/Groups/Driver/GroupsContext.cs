@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Mosaik.Discovery;
 using Mosaik.Discovery.Driver;
+using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Driver.Bonds.Heartbeats;
 using Mosaik.Groups.Driver.Definitions;
@@ -32,6 +33,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
 
     /// <summary>The data directory, or null if groups are kept only in memory.</summary>
     public DataFolder? Data { get; init; }
+
+    /// <summary>The continuous backup, or null if neither a backup nor a restore is configured. Set before a group can be joined.</summary>
+    public NodeBackup? Backup { get; set; }
 
     public NodeBudget Budget { get; init; } = new(null, null, null);
 

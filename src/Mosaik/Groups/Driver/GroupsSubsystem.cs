@@ -27,6 +27,7 @@ internal sealed class GroupsSubsystem : ISubsystem
     private Task _watch = Task.CompletedTask;
     private Task _closedGroups = Task.CompletedTask;
     private Task _budget = Task.CompletedTask;
+    private Task _backup = Task.CompletedTask;
 
     public GroupsSubsystem(LocalNode local, GroupsContext context)
     {
@@ -64,6 +65,8 @@ internal sealed class GroupsSubsystem : ISubsystem
             _closedGroups = _context.Scheduler.Start(() => stored.ConfirmAsync(_stop.Token));
         _context.Cluster.Start(hasData: stored is not null);
         _budget = new BudgetMonitor(_context, Groups).Start(_stop.Token);
+        if (_context.Backup is { } backup)
+            _backup = _context.Scheduler.Start(() => backup.MonitorAsync(_local.Findings, _stop.Token));
         return ValueTask.CompletedTask;
     }
 
@@ -85,6 +88,8 @@ internal sealed class GroupsSubsystem : ISubsystem
         await _watch.ConfigureAwait(false);
         await _closedGroups.ConfigureAwait(false);
         await _budget.ConfigureAwait(false);
+        await _backup.ConfigureAwait(false);
+        _context.Backup?.Dispose();
         await storing.ConfigureAwait(false);
         if (_context.Traces is { } traces)
             await traces.DisposeAsync().ConfigureAwait(false);

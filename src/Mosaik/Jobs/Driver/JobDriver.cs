@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Mosaik.Codecs.Json;
 using Mosaik.Groups;
+using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Sync;
@@ -178,7 +179,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     /// <summary>The queue's state machine. Its class name appears in status reports.</summary>
     [WireName(QueueType.MachineName)]
     private sealed class WorkQueue(JobDriver driver)
-        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, ILargeState, IRenumberable, IFeatureLevels<JobCommand>
+        : IStateMachine<JobCommand, Unit, Unit>, ISnapshotable, IResettable, IHousekeeping, IKeepAlives<JobCommand>, ILargeState, IRenumberable, IFeatureLevels<JobCommand>
     {
         public UniqueId Signature => driver.Identity.Signature;
 
@@ -217,6 +218,9 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         public void SkipNumbers(NumberSkip skip) => driver._session.Table.SkipNumbers(skip);
 
         public Unit Query(Unit query) => query;
+
+        public bool IsKeepAlive(JobCommand command) => command is { Settlements: [], Jobs: [], Operations: [], Extension: null or { Subscriptions: null } }
+            && Array.TrueForAll(command.Extension?.Controls ?? [], static control => control.Verb == ControlVerb.Barrier);
 
         // No lock is needed: this method runs on the group's loop, which is the only writer of the table.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => driver._session.Table.Save();

@@ -56,6 +56,7 @@ internal sealed class Migrator : IAsyncDisposable
         _source = new MigrationSource(handles.Source, context) { HoldsSeal = true };
         _readiness = new MigrationReadiness(target, handles, Gate);
         context.Discovery.Driver.Readiness.Add(_readiness);
+        target.Group.DeferBackupWhile(() => !Gate.IsOpen && !Gate.IsCopied);
         _tasks.Start(RunAsync);
     }
 

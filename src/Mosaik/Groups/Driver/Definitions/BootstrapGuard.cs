@@ -17,6 +17,10 @@ internal sealed class BootstrapGuard(GroupContext context)
     private static readonly TimeSpan SyncRetry = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(30);
 
+    // After a disaster, the surviving nodes of other services still gossip the entries of the destroyed replicas for minutes. A running
+    // node renews its entry twice within this time.
+    private static readonly TimeSpan SilenceTimeout = TimeSpan.FromSeconds(30);
+
     private readonly TimeSpan _startedAt = context.Now;
 
     // The anchor group (DefinitionRegistry.Anchor) is an existing group whose quorum this node must reach before it bootstraps a new group.
@@ -39,7 +43,8 @@ internal sealed class BootstrapGuard(GroupContext context)
     /// The last known members of a persisted <c>Safety.Available</c> group whose data would become this group's initial state (its seed).
     /// </param>
     /// <param name="bonds">The group's connections to other members.</param>
-    public BootstrapDecision Evaluate(Resolution group, List<GroupSighting> peers, IReadOnlyList<PeerId> formerMembers, BondManager bonds)
+    /// <param name="backup">What the backup means for the bootstrap, or null if the group may start empty.</param>
+    public BootstrapDecision Evaluate(Resolution group, List<GroupSighting> peers, IReadOnlyList<PeerId> formerMembers, BondManager bonds, BackupVerdict? backup)
     {
         var age = context.Now - _startedAt;
         var bonded = bonds.All.ToArray().Where(b => b.Extension?.Role == GroupRole.Voter && context.Safety.Admits(b.PeerId)).Select(static b => b.PeerId).ToList();
@@ -50,11 +55,18 @@ internal sealed class BootstrapGuard(GroupContext context)
             Group = group,
             Peers = peers.FindAll(MayBeAlive),
             Bonded = bonded,
+            Backup = backup,
+            BondedHolder = backup is null ? null
+                : Array.Find(bonds.All.ToArray(), static b => b.Extension is { Role: GroupRole.Voter, History.IsEstablished: true })?.PeerId,
             IsClusterConfigured = context.Node.ClusterId is not null,
             IsOutsideCluster = !context.Node.Cluster.AllowsBootstrap(requiresQuorum: true),
             Awaited = context.Options.RejoinTimeout == Timeout.InfiniteTimeSpan || age < context.Options.RejoinTimeout ? formerMembers : [],
         };
+        if (backup is not null && age >= SilenceTimeout)
+            check = check with { Peers = [.. check.Peers.Where(s => s.Peer is not { } peer || bonded.Contains(peer) || !IsSilentSinceStart(peer))] };
         var decision = check.Evaluate();
+        if (decision.Restores && FindReasonToWait(peers, bonds) is { } silent)
+            decision = decision with { Restores = false, Reason = silent };
         if (decision.Permit is BootstrapPermit.Bounded or BootstrapPermit.Unanimous && context.Options.AllowBootstrap && FindReasonToWait(peers, bonds) is { } missing)
             decision = new BootstrapDecision(BootstrapPermit.Wait, missing);
         if (decision.ConvertsSeed && (!context.Options.AllowBootstrap || (age < context.Options.Consensus.BootstrapDelay && !bonds.AreAllMembersBonded())))
@@ -63,6 +75,9 @@ internal sealed class BootstrapGuard(GroupContext context)
         WarnIfStuck(decision);
         return decision;
     }
+
+    private bool IsSilentSinceStart(PeerId peer) =>
+        context.Discovery.Driver.State.Signed.TryGetValue(peer, out var entry) && entry.Version.Update < context.Discovery.Driver.Local.FirstStart;
 
     // A killed node remains in the catalog for minutes. Ignore a node's announcement if the node did not persist the group and was last
     // seen before this node started.

@@ -29,15 +29,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     public ClusterFile? File { get; } = context.Data is { } data ? new(context, data) : null;
 
     /// <summary>The cluster id that the operator should configure, or null if neither this node nor its peers know a cluster id.</summary>
-    public Guid? Id
-    {
-        get
-        {
-            Refresh();
-            lock (_lock)
-                return context.Definitions.Peers.ClusterIds().SelectMany(static ids => ids).Concat(_core.Ids).Min(static id => (Guid?)id);
-        }
-    }
+    public Guid? Id => GetKnownIds().Min(static id => (Guid?)id);
 
     /// <summary>
     /// The reason for suspending all groups if the cluster id on disk or on the peers differs from the configured id; otherwise null.
@@ -88,6 +80,27 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
             // each other, and one cluster would be fenced (refuse all calls) because their logs conflict.
             if (!_core.IsConfirmed && context.ClusterId is { } configured)
                 context.Definitions.AnnounceCluster([configured], isConfirmed: false);
+        }
+    }
+
+    /// <inheritdoc cref="ClusterCore.Ids"/>
+    public IReadOnlyList<Guid> GetOwnIds()
+    {
+        Refresh();
+        lock (_lock)
+            return _core.Ids;
+    }
+
+    /// <summary>Returns the ids that this node has or that its peers announce.</summary>
+    public List<Guid> GetKnownIds() => [.. GetOwnIds(), .. context.Definitions.Peers.ClusterIds().SelectMany(static ids => ids)];
+
+    /// <summary>Adds the ids of the cluster whose backup this cluster continues.</summary>
+    public void Adopt(IEnumerable<Guid> ids)
+    {
+        lock (_lock)
+        {
+            _core.Restore(ids, _core.HasData);
+            Update();
         }
     }
 

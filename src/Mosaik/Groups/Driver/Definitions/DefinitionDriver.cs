@@ -1,3 +1,4 @@
+using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver.Bonds;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Definitions;
@@ -61,7 +62,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     /// <summary>
     /// Updates the resolution and the bootstrap decision. It runs before the Raft timers, so that no election starts on stale information.
     /// </summary>
-    public void Advance(RaftCore core, BondManager bonds)
+    public void Advance(RaftCore core, BondManager bonds, GroupRestore? restore)
     {
         var progress = ProgressOf(core, context);
         Resolve(progress);
@@ -72,7 +73,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
             return;
         }
 
-        Bootstrap = (_bootstrap ??= new BootstrapGuard(context)).Evaluate(Resolution, _peers, Scan?.SeedMembers ?? [], bonds);
+        Bootstrap = (_bootstrap ??= new BootstrapGuard(context)).Evaluate(Resolution, _peers, Scan?.SeedMembers ?? [], bonds, restore?.GetVerdict());
         if (progress == LocalProgress.HasEntries)
             Bootstrap = Bootstrap with { ConvertsSeed = false }; // another node has converted the old data, and this node is receiving it
     }

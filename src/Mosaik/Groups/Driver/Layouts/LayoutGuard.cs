@@ -97,6 +97,14 @@ internal sealed class LayoutGuard
             ? new LayoutRecord(stored)
             : Record;
 
+    /// <summary>Returns why this release would misread a backup with the given layout, or null if the layout is compatible or unknown.</summary>
+    public string? FindBackupConflict(string? layout) => layout is [_, ..] && LayoutRecord.Parse(layout) is { } stored && Record.Layout.FindConflict(stored) is { } conflict
+        ? Suspension("its backup was written by a release", conflict).Cause
+        : null;
+
+    /// <summary>Records the compatible layout of a backup that is being restored.</summary>
+    public void AddBackupLayout(string? layout) => Record = layout is [_, ..] && LayoutRecord.Parse(layout) is { } stored ? Record.With(stored) : Record;
+
     /// <summary>The layouts that this node announces in a handshake.</summary>
     public LayoutClaim ClaimOf(LocalProgress progress, int members) => new(Record.Layout, progress, members) { Query = _own.Query, Result = _own.Result };
 

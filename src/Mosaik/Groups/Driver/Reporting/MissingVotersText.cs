@@ -14,7 +14,7 @@ internal static class MissingVotersText
         var (members, needed, present, withoutState, allowBootstrap) = status.QuorumStatus;
         if (needed == 0 || status.Leader is not null || status.State != RaftState.Running)
             return null;
-        if (members == 0 && !allowBootstrap)
+        if (members == 0 && !allowBootstrap && !status.AwaitsBackup)
             return "this member has no data and is not allowed to bootstrap the group, so it waits for a leader that "
                 + "has the data";
         if (status.BootstrapObstacle is { } obstacle)
@@ -23,6 +23,8 @@ internal static class MissingVotersText
             return null;
         if (members == 0)
             return $"{present} of the {needed} voters needed to bootstrap the group are reachable";
+        if (status.QuorumStatus.AwaitsStandbys && status.History is { IsUnconfirmedRestore: true })
+            return $"{present} of {members} voters have its data; it comes online when {needed} replicas have copied the data";
         if (status.QuorumStatus.AwaitsStandbys)
             return $"{present} of {members} voters remain after voters without disks have stopped; writes resume when {needed} replicas run";
         var missing = VoterRecord.DescribeMissing(status.VoterRecords);

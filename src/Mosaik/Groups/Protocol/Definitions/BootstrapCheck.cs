@@ -33,6 +33,12 @@ internal sealed record BootstrapCheck
     /// <summary>Whether <c>ClusterId</c> is set but the node has no data from that cluster.</summary>
     public bool IsOutsideCluster { get; init; }
 
+    /// <summary>What the backup means for the bootstrap, or null if the group may start empty.</summary>
+    public BackupVerdict? Backup { get; init; }
+
+    /// <summary>A connected voter whose handshake says that it has the group's data. Its announcement may arrive later than its handshake.</summary>
+    public PeerId? BondedHolder { get; init; }
+
     /// <summary>The number of voters that bootstrapping needs.</summary>
     private int RequiredVoters => BootstrapQuorum.SizeFor(Group.Safety.VoterCount, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
@@ -46,6 +52,8 @@ internal sealed record BootstrapCheck
             return new(BootstrapPermit.Refuse, existing);
         var members = Peers.Where(s => s.Id == Group.Id && s.Has(SightingFacts.Voter)).ToList();
         var isSeeded = Group.Seed is not null || members.Exists(static s => s.Seed is not null);
+        if (Backup is { } backup && !isSeeded)
+            return DecideRestore(backup, members);
         if (IsOutsideCluster && !isSeeded)
             return BootstrapDecision.OutsideCluster;
         var waiting = isSeeded ? BootstrapPermit.Refuse : BootstrapPermit.Wait;
@@ -62,6 +70,23 @@ internal sealed record BootstrapCheck
 
     private static string Names(List<PeerId> peers) =>
         string.Join(", ", peers.Take(3).Select(static p => p.ToString("N", null))) + (peers.Count > 3 ? " and others" : "");
+
+    /// <summary>
+    /// Chooses the one voter that restores the group. A restore has no election in which a member with data could object, so all known
+    /// voters must be connected and must have no data.
+    /// </summary>
+    private BootstrapDecision DecideRestore(BackupVerdict backup, List<GroupSighting> members)
+    {
+        if ((BondedHolder ?? members.Find(static s => s.Has(SightingFacts.Bootstrapped))?.Peer) is { } holder)
+            return new(BootstrapPermit.Refuse, $"it exists on {holder:N}, and this node waits for a leader that has its data");
+        var absent = members.Select(static s => s.Peer).OfType<PeerId>().Except(Bonded).ToList();
+        var reason = !backup.Restores ? backup.Reason
+            : absent.Count > 0 ? $"its restore waits for {Names(absent)}, which is downloading the backup or cannot be reached"
+            : Bonded.Count + 1 < RequiredVoters ? $"its restore starts when {RequiredVoters} replicas are connected"
+            : Bonded.Append(Self).Min() is var first && first != Self ? $"{first:N} restores it, and needs the same Mosaik:RestoreFrom as this node"
+            : FindBusyPeer();
+        return new(BootstrapPermit.Refuse, reason ?? backup.Reason) { AwaitsBackup = true, Restores = reason is null };
+    }
 
     private string? FindExisting()
     {
@@ -115,4 +140,18 @@ internal sealed record BootstrapDecision(BootstrapPermit Permit, string? Reason)
 
     /// <summary>Whether this node converts its seed and becomes the first voter.</summary>
     public bool ConvertsSeed { get; init; }
+
+    /// <summary>Whether the group has, or may have, a backup that must be restored first.</summary>
+    public bool AwaitsBackup { get; init; }
+
+    /// <summary>Whether this node restores the backup and becomes the first voter.</summary>
+    public bool Restores { get; init; }
+}
+
+/// <summary>The result of looking up the backup of a group that must not start empty.</summary>
+/// <param name="Restores">Whether the backup can be restored. Otherwise the group waits.</param>
+/// <param name="Reason">A sentence fragment that explains why the group is not bootstrapped.</param>
+internal sealed record BackupVerdict(bool Restores, string Reason)
+{
+    public static BackupVerdict Restore { get; } = new(Restores: true, "it is being restored from its backup");
 }

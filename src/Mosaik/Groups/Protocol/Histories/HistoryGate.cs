@@ -163,6 +163,16 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return null;
     }
 
+    /// <summary>Makes this empty member the first voter of a history that was restored from a backup (<see cref="RaftCore.StartRestored"/>).</summary>
+    public void StartRestored(GroupHistory history, LogCursor applied, IEnumerable<LogEntry> entries, ConfigEntry recovery, TimeSpan now, RaftEffects effects)
+    {
+        core.StartRestored(applied, entries, recovery, history.RecoveryTerm, now, effects);
+        _history = history;
+        SkipDiscardedNumbers(now, effects);
+        core.RequireMajority(recovery, now, effects);
+        Refresh(now, effects);
+    }
+
     /// <summary>
     /// Skips the log indexes and revisions that discarded entries may have used, if this member has just been restored or recovered. The
     /// driver calls this method before the member's first election.
@@ -298,6 +308,10 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
             Connect(peer, !isStopped && IsConnectable(peer.Relation) && peer.Member != _conflictingLeader, now, effects);
 
         var conflicting = _peers.Values.FirstOrDefault(static peer => peer is { IsVoter: true, Relation: HistoryRelation.Older or HistoryRelation.Younger });
+
+        // A learner follows a restore as soon as it notices that its own voters are gone. If they are alive, they report the conflict.
+        if (!core.IsVoter && conflicting?.Claim?.History?.Supersedes(Claim.Id) == true)
+            conflicting = null;
         Conflict = Yield is null && (IsFenced || conflicting is not null)
             ? new HistoryConflict(_history?.FencedBy ?? conflicting?.Claim?.Id ?? GroupHistory.NoId, (conflicting?.Member ?? _conflictingLeader)?.PeerId, IsFenced)
             : null;

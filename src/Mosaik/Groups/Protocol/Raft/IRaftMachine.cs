@@ -47,6 +47,9 @@ internal interface IRaftMachine
     /// </summary>
     bool IsWrite(ReadOnlySpan<byte> command) => true;
 
+    /// <summary>Whether a command can occur while the application is idle, so that the command alone causes no upload to the backup.</summary>
+    bool IsKeepAlive(ReadOnlySpan<byte> command) => false;
+
     /// <summary>Resets the state machine to its initial state. Returns false if that is not supported.</summary>
     bool TryReset();
 

@@ -1,5 +1,6 @@
 using Mosaik.Groups.Protocol.Raft.Durability;
 using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
@@ -54,6 +55,44 @@ internal sealed partial class RaftCore
         Exit();
     }
 
+    /// <inheritdoc cref="RaftLog.Committing"/>
+    public void ObserveCommits(Action<ulong, ulong> observer) => _log.Committing = observer;
+
+    /// <summary>Fills an empty log from a backup, and commits the entry that makes this member the only voter.</summary>
+    /// <param name="applied">The last entry that the state machine has loaded, or zero.</param>
+    /// <param name="entries">The entries after <paramref name="applied"/>.</param>
+    /// <param name="recovery">The entry that makes this member the only voter.</param>
+    /// <param name="term">The term of that entry.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="effects">Receives the effects.</param>
+    public void StartRestored(LogCursor applied, IEnumerable<LogEntry> entries, ConfigEntry recovery, Term term, TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+        Invariant.Always(_log.Last.Index.IsZero, "only an empty log is restored");
+        BecomeFollower(term > _term ? term : _term);
+        if (!applied.Index.IsZero)
+            _log.Install(_settings.Self, applied, null, (applied.Index, recovery), null);
+        AppendCommitted(entries.Append(new LogEntry(term, recovery.Encode())));
+        Exit();
+    }
+
+    /// <summary>
+    /// Turns the voter set of a restored member into a reduced set (docs/protocol/groups.md#reduced-rosters), which keeps the group offline
+    /// until a majority has copied the data. Only a removal creates a reduced set, so a placeholder is added and removed again.
+    /// </summary>
+    public void RequireMajority(ConfigEntry recovery, TimeSpan now, RaftEffects effects)
+    {
+        Enter(now, effects);
+        var placeholder = _settings.Member with { Incarnation = Incarnation.Random(_random) };
+        var added = recovery with { Change = ConfigChangeKind.Add, Subject = placeholder, VoterSet = recovery.VoterSet.With(placeholder) };
+        var removed = recovery with { Change = ConfigChangeKind.Remove, Subject = placeholder };
+        if (recovery.VoterSet.TargetSize > 1)
+            AppendCommitted([new LogEntry(_term, added.Encode()), new LogEntry(_term, removed.Encode())]);
+        _isExcluded = false;
+        BecomeCandidate();
+        Exit();
+    }
+
     /// <summary>Called by the storage when the log, as of the last write request, is durable up to <paramref name="upTo"/>.</summary>
     public void OnDurable(LogIndex upTo, TimeSpan now, RaftEffects effects)
     {
@@ -61,6 +100,13 @@ internal sealed partial class RaftCore
         if (_log.TryRaiseStored(upTo) && _following is { IsVerified: true } leader)
             leader.SendDeferredResponse();
         Exit();
+    }
+
+    private void AppendCommitted(IEnumerable<LogEntry> entries)
+    {
+        foreach (var entry in entries)
+            Invariant.Always(_log.TryAppend(entry), "a restored voter set follows the previous one");
+        _log.Replay();
     }
 
     private void IssueWriteRequest()

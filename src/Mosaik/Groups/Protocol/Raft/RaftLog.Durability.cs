@@ -53,6 +53,14 @@ internal sealed partial class RaftLog
         source.ResetTo(end);
     }
 
+    /// <summary>Commits and applies the whole log without raising events, because the entries come from a backup.</summary>
+    public void Replay()
+    {
+        ApplyUpTo(Last.Index.Value, isReplay: true);
+        Configs.Commit(Last.Index.Value);
+        _onCommitted();
+    }
+
     /// <summary>Records that the log is durable up to an index. Returns whether the durable index has advanced.</summary>
     public bool TryRaiseStored(LogIndex upTo)
     {

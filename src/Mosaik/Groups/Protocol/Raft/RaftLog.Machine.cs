@@ -17,6 +17,9 @@ internal sealed partial class RaftLog
     /// </summary>
     public bool IsUnloaded { get; private set; }
 
+    /// <summary>Receives the first and last index of newly committed entries, before the entries are applied and possibly compacted.</summary>
+    public Action<ulong, ulong>? Committing { get; set; }
+
     /// <inheritdoc cref="Sync.ICatchUpHost.MakeRoomFor"/>
     public void MakeRoomFor(LogIndex snapshot, long bytes)
     {
@@ -37,6 +40,7 @@ internal sealed partial class RaftLog
         index = Math.Min(index, Last.Index.Value);
         if (index <= Committed.Index.Value)
             return;
+        Committing?.Invoke(Committed.Index.Value + 1, index);
         ApplyUpTo(index, isReplay: false, progress);
         _onCommitted();
     }

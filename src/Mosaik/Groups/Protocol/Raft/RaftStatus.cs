@@ -85,6 +85,9 @@ internal readonly record struct RaftStatus
     /// </summary>
     public string? BootstrapObstacle { get; init; }
 
+    /// <inheritdoc cref="BootstrapDecision.AwaitsBackup"/>
+    public bool AwaitsBackup { get; init; }
+
     /// <summary>On a leader, the number of members from which quorums are formed. Otherwise 0.</summary>
     public int CommitteeSize { get; init; }
 

@@ -1,4 +1,5 @@
 using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Protocol.Raft.Voting;
 using Mosaik.Primitives;
@@ -36,6 +37,8 @@ internal static class ReadinessRule
             return ComponentReadiness.NotReady($"is suspended on this node: {suspension.Reason}");
         if (!core.IsAuthorized)
             return ComponentReadiness.NotReady("does not admit this node, because the node has no valid ticket");
+        if (core is { AwaitsBackup: true, Leader: null })
+            return ComponentReadiness.NotReady($"has no data: {core.BootstrapObstacle}");
         if (!core.IsOnline)
         {
             return OfRollOut(group, node) ?? (group.MissingVoters is { } missing
@@ -98,6 +101,7 @@ internal static class ReadinessRule
         StorageException { Problem: StorageProblem.Damaged } => Stopped(ComponentState.NotReady, "its directory is corrupted. Restore a backup"),
         StorageException { Problem: StorageProblem.OldCopy } => Stopped(ComponentState.NotReady, "its directory is a stale copy. Delete that directory and restart"),
         StorageException => Stopped(ComponentState.NotReady, "a newer version of Mosaik has written its directory. Run that version"),
+        BackupException => Stopped(ComponentState.NotReady, $"it cannot be restored, because {failure.Message}"),
         GroupDivergedException => Stopped(ComponentState.NeedsRestart, "its history was replaced, and its state machine cannot be reset without a restart"),
         OutOfMemoryException => Stopped(ComponentState.NeedsRestart, "the process ran out of memory"),
         MosaikDecodeException => Stopped(ComponentState.NotReady, "it cannot decode its data, probably because a type has changed. See log event 4003"),

@@ -1,0 +1,135 @@
+using System.Buffers;
+using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Networking.Driver;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Backups.Driver;
+
+/// <summary>
+/// Adds timeouts, retries, checksums and encryption to a store. Every failure of the store becomes a <see cref="BackupException"/>.
+/// Thread-safe.
+/// </summary>
+internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimeProvider Time, TaskScheduler Scheduler, RandomSource Random) : IDisposable
+{
+    private const int DefaultAttempts = 3, SlowestBytesPerSecond = 128 * 1024;
+
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(15), ReadTimeout = TimeSpan.FromMinutes(2), ListingTimeout = TimeSpan.FromHours(1);
+    private static readonly TimeSpan FirstRetryDelay = TimeSpan.FromMilliseconds(50), MaxRetryDelay = TimeSpan.FromSeconds(2);
+
+    /// <summary>Called when a request has failed three times or more, and returns whether to try again. Null gives up.</summary>
+    public Func<BackupException, bool>? KeepsTrying { get; init; }
+
+    /// <summary>The client for objects that are never encrypted.</summary>
+    public BackupClient Plain => this with { Codec = ObjectCodec.Plain };
+
+    /// <summary>Opens a store for a tool that runs no node.</summary>
+    /// <inheritdoc cref="BackupStores.Open" path="/exception"/>
+    public static BackupClient Open(BackupLocation location, string? key, string? previousKey) => new(
+        BackupStores.Open(location.Url, TaskScheduler.Default), new ObjectCodec(key, previousKey), TimeProvider.System, TaskScheduler.Default, RandomSource.Cryptographic);
+
+    /// <summary>Writes an object.</summary>
+    /// <param name="name">The name.</param>
+    /// <param name="body">The content before encoding.</param>
+    /// <param name="cancellationToken">Abandons the request.</param>
+    public Task WriteAsync(string name, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
+        SendAsync(name, body, Store.WriteAsync, cancellationToken);
+
+    /// <summary>
+    /// Creates an object unless its name exists. The caller must read the object to learn who has created it, because a retry can find the
+    /// result of an earlier attempt.
+    /// </summary>
+    public Task CreateIfAbsentAsync(string name, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
+        SendAsync(name, body, Store.TryCreateAsync, cancellationToken);
+
+    /// <summary>Reads an object. The body is null if the object is missing or damaged.</summary>
+    public async Task<(bool Exists, ObjectBody? Body)> ReadAsync(string name, CancellationToken cancellationToken) =>
+        await RunAsync(deadline => Store.ReadAsync(name, deadline.Token), ReadTimeout, null, cancellationToken).ConfigureAwait(false) is { } stored
+            ? (true, Codec.Decode(name, stored))
+            : (false, null);
+
+    public Task<List<string>> ListAsync(string prefix, CancellationToken cancellationToken) =>
+        ListAsync(prefix, static item => item.Name, static (_, _) => false, cancellationToken);
+
+    /// <summary>Lists the objects for which <paramref name="parse"/> returns a value, until <paramref name="isLast"/> accepts a value and the count.</summary>
+    public Task<List<T>> ListAsync<T>(string prefix, Func<StoredObject, T?> parse, Func<T, int, bool> isLast, CancellationToken cancellationToken)
+        where T : class => RunAsync(
+        async deadline =>
+        {
+            List<T> items = [];
+            deadline.StartStep();
+            await foreach (var stored in Store.ListAsync(prefix, deadline.Token).ConfigureAwait(false))
+            {
+                deadline.Token.ThrowIfCancellationRequested();
+                deadline.StartStep();
+                if (parse(stored) is not { } item)
+                    continue;
+                items.Add(item);
+                if (isLast(item, items.Count))
+                    break;
+            }
+
+            return items;
+        },
+        ListingTimeout, RequestTimeout, cancellationToken);
+
+    public Task DeleteAsync(string name, CancellationToken cancellationToken) =>
+        RunAsync(deadline => ReturnTrueAfterAsync(Store.DeleteAsync(name, deadline.Token)), RequestTimeout, null, cancellationToken);
+
+    public async Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
+        await new Signal(Scheduler, Time).WaitAsync(delay, cancellationToken).ConfigureAwait(false);
+
+    public void Dispose() => Store.Dispose();
+
+    private static async Task<bool> ReturnTrueAfterAsync(Task request)
+    {
+        await request.ConfigureAwait(false);
+        return true;
+    }
+
+    private async Task SendAsync(string name, ReadOnlyMemory<byte> body, Func<string, ReadOnlyMemory<byte>, CancellationToken, Task> send, CancellationToken cancellationToken)
+    {
+        var buffer = ArrayPool<byte>.Shared.Rent(body.Length + ObjectCodec.MaxOverhead);
+        var content = buffer.AsMemory(0, Codec.Encode(name, body.Span, buffer, Random));
+        var attempts = 0;
+        await RunAsync(
+            deadline =>
+            {
+                attempts++;
+                return ReturnTrueAfterAsync(send(name, content, deadline.Token));
+            },
+            RequestTimeout + TimeSpan.FromSeconds(content.Length / SlowestBytesPerSecond), null, cancellationToken).ConfigureAwait(false);
+
+        // An attempt that has timed out may still be reading the buffer.
+        if (attempts == 1)
+            ArrayPool<byte>.Shared.Return(buffer);
+    }
+
+    private async Task<T> RunAsync<T>(Func<Deadline, Task<T>> request, TimeSpan timeout, TimeSpan? stallTimeout, CancellationToken cancellationToken)
+    {
+        for (var (attempt, delay) = (1, FirstRetryDelay); ; (attempt, delay) = (attempt + 1, TimeMath.Min(2 * delay, MaxRetryDelay)))
+        {
+            using (var deadline = new Deadline(Time, timeout, "A request to the backup store", null, stallTimeout, cancellationToken))
+            {
+                try
+                {
+                    cancellationToken.ThrowIfCancellationRequested();
+                    return await request(deadline).WaitOrAbandonAsync(deadline.Token).ConfigureAwait(false);
+                }
+                catch (Exception error)
+                {
+                    cancellationToken.ThrowIfCancellationRequested();
+
+                    // The store's own message may contain a signed URL, so only the inner exception carries that message.
+                    var failure = new BackupException(
+                        BackupProblem.Unreachable, deadline.IsExpired ? "the backup store does not respond" : $"the backup store fails with {error.GetType().Name}", error);
+                    if (attempt >= DefaultAttempts && KeepsTrying?.Invoke(failure) != true)
+                        throw failure;
+                }
+            }
+
+            await DelayAsync(delay * (0.5 + (Random.NextDouble() / 2)), cancellationToken).ConfigureAwait(false);
+        }
+    }
+}

@@ -1,0 +1,197 @@
+using System.Runtime.CompilerServices;
+using Mosaik.Groups.Backups.Protocol;
+
+namespace Mosaik.Groups.Backups.Driver;
+
+/// <summary>Finds and reads restore points (docs/protocol/continuous-backup.md#restoring). The reader never writes to the store. Thread-safe.</summary>
+internal sealed partial class BackupReader(BackupClient client)
+{
+    private const int ParallelReads = 4;
+
+    // A restore may lack the writes of the last 2 s, so a group whose first write is that recent may be restored empty.
+    private const long MaxLagMs = 2000;
+
+    // A history that commits writes this long after it was replaced belongs to a cluster that is still running.
+    private const long MaxOverlapMs = 60_000;
+
+    private delegate T? Parser<out T>(ReadOnlySpan<byte> body);
+
+    public BackupClient Client => client;
+
+    /// <summary>Returns the cluster that the backup belongs to, or null if the store has no backup.</summary>
+    public async Task<BackupOwner?> ReadOwnerAsync(CancellationToken cancellationToken)
+    {
+        // The listing comes first, because a marker is written after the owner and therefore proves that the owner must exist.
+        var markers = await client.ListAsync(BackupNames.Clusters, cancellationToken).ConfigureAwait(false);
+        var (exists, body) = await client.ReadAsync(BackupNames.Owner, cancellationToken).ConfigureAwait(false);
+        if (!exists && markers.Count == 0)
+            return null;
+        var ids = markers.Select(static name => Guid.TryParse(name.AsSpan(BackupNames.Clusters.Length), out var id) ? id : default(Guid?)).OfType<Guid>();
+        return (body is null ? null : BackupOwner.Decode(body.Bytes.Span)) is { } owner
+            ? owner with { Clusters = [.. owner.Clusters.Union(ids)] }
+            : throw BackupException.Damaged(DescribeDamage(BackupNames.Owner, exists), null);
+    }
+
+    public async Task<BackupIndex> ReadIndexAsync(string folder, CancellationToken cancellationToken) =>
+        await ReadIndexAsync(folder, long.MaxValue, cancellationToken).ConfigureAwait(false);
+
+    /// <summary>Lists the log objects back to the one that ends at or before <paramref name="after"/>, and orders them by their last index.</summary>
+    public async Task<List<LogName>> ListLogsAsync(EpochName epoch, ulong after, CancellationToken cancellationToken)
+    {
+        var logs = await client.ListAsync(epoch.LogPrefix, static item => LogName.Parse(item.Name, item.Bytes), (log, _) => log.Last <= after, cancellationToken)
+            .ConfigureAwait(false);
+        logs.Reverse();
+        return logs;
+    }
+
+    /// <summary>Returns the latest snapshot of an epoch and the log after it, or null if the epoch has no snapshot.</summary>
+    public async Task<(SnapshotName Snapshot, LogChain Chain)?> FindEndAsync(BackupIndex index, EpochName epoch, CancellationToken cancellationToken) =>
+        index.FindLatestSnapshot(epoch) is { } snapshot
+            ? (snapshot, new LogChain(snapshot, await ListLogsAsync(epoch, snapshot.Index, cancellationToken).ConfigureAwait(false)))
+            : null;
+
+    /// <summary>Returns the latest restore point at or before a time, or null if the backup does not contain the group.</summary>
+    /// <exception cref="BackupException">The time cannot be restored.</exception>
+    public async Task<RestorePoint?> FindAsync(string folder, DateTimeOffset? time, CancellationToken cancellationToken)
+    {
+        var limit = time?.ToUnixTimeMilliseconds() ?? long.MaxValue;
+        try
+        {
+            return await PlanAsync(folder, limit, cancellationToken).ConfigureAwait(false);
+        }
+        catch (BackupException error) when (error.Problem == BackupProblem.Damaged)
+        {
+            // A plan needs several requests, so a concurrent upload or deletion can look like damage once.
+            return await PlanAsync(folder, limit, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Reads the state machine's snapshot, one chunk at a time. The result is empty if the point consists only of entries.</summary>
+    public IAsyncEnumerable<List<byte[]>> ReadPiecesAsync(RestorePoint point, CancellationToken cancellationToken) =>
+        ReadChunksAsync(point, isEntries: false, BodyBuffer.ReadPieces, cancellationToken);
+
+    /// <summary>Reads the entries that follow <see cref="ReadPiecesAsync"/>, in order and without duplicates.</summary>
+    public async IAsyncEnumerable<List<LogEntry>> ReadEntriesAsync(RestorePoint point, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        await foreach (var chunk in ReadChunksAsync(point, isEntries: true, BodyBuffer.ReadEntries, cancellationToken).ConfigureAwait(false))
+            yield return chunk.ConvertAll(static item => item.Entry);
+        var next = (point.Snapshot?.Name.Index ?? 0) + 1;
+        var objects = point.Logs.Select(log => (log, log.Format(point.Epoch.Name)));
+        await foreach (var (log, exists, body) in ReadAheadAsync(objects, cancellationToken).ConfigureAwait(false))
+        {
+            if (body is null || BodyBuffer.ReadEntries(body.Bytes.Span) is not { } stored || (ulong)stored.Count != log.Last - log.First + 1)
+                throw BackupException.Damaged(DescribeDamage(log.Format(point.Epoch.Name), exists), point.Index.GetUsableTimeBefore(log.FirstTime));
+            List<LogEntry> entries = [.. stored.Skip((int)(next - log.First)).TakeWhile(item => item.Time <= point.Time).Select(static item => item.Entry)];
+            next += (ulong)entries.Count;
+            yield return entries;
+            if (next <= log.Last)
+                yield break;
+        }
+    }
+
+    /// <summary>Throws if the cluster from which an epoch was restored has kept writing, so that the backup has two current histories.</summary>
+    public async Task CheckForSecondWriterAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
+    {
+        if (epoch.Record.History.IsUnconfirmedRestore && index.Epochs.FindLast(other => other.Name.Number < epoch.Name.Number) is { } replaced
+            && await FindEndAsync(index, replaced.Name, cancellationToken).ConfigureAwait(false) is { } end && end.Chain.EndTime > epoch.Record.Time + MaxOverlapMs)
+        {
+            throw new BackupException(
+                BackupProblem.Conflict,
+                $"two clusters have written to the backup since {BackupLocation.FormatTime(epoch.Record.Time)}; give one of them another Mosaik:Backup, and "
+                + $"delete its objects below {replaced.Name.IndexPrefix} (the original) or {epoch.Name.IndexPrefix} (the restored copy)");
+        }
+    }
+
+    private static string DescribeDamage(string name, bool exists) => $"the backup object {name} is {(exists ? "damaged" : "missing")}";
+
+    /// <summary>Reads a group's index. A damaged epoch record is an error only if the restore point at <paramref name="limit"/> needs it.</summary>
+    private async Task<BackupIndex> ReadIndexAsync(string folder, long limit, CancellationToken cancellationToken)
+    {
+        var index = new BackupIndex(folder, await client.ListAsync(BackupNames.GetIndexPrefix(folder), cancellationToken).ConfigureAwait(false));
+        var records = index.EpochNumbers.Select(number => (number, BackupNames.GetRecord(folder, number)));
+        await foreach (var (number, exists, body) in ReadAheadAsync(records, cancellationToken).ConfigureAwait(false))
+        {
+            if (body is not null && EpochRecord.Decode(body.Bytes.Span) is { } record)
+                index.AddEpoch(number, record);
+            else if (index.FindSnapshotAt(limit)?.Epoch.Number == number)
+                throw BackupException.Damaged(DescribeDamage(BackupNames.GetRecord(folder, number), exists), index.GetUsableTimeBefore(index.Snapshots.First(s => s.Epoch.Number == number).Time));
+        }
+
+        return index;
+    }
+
+    private async Task<RestorePoint?> PlanAsync(string folder, long limit, CancellationToken cancellationToken)
+    {
+        var index = await ReadIndexAsync(folder, limit, cancellationToken).ConfigureAwait(false);
+        if (index.EpochNumbers.Count == 0)
+            return null;
+        if (index.FindSnapshotAt(limit) is not { } snapshot)
+            return PlanEmptyStart(index, limit);
+        foreach (var later in index.Epochs.Where(epoch => epoch.Name.Number > snapshot.Epoch.Number && epoch.Record.Time <= limit))
+        {
+            var logs = await ListLogsAsync(later.Name, 0, cancellationToken).ConfigureAwait(false);
+            if (logs.Exists(log => log.IsLinked && log.FirstTime <= limit && !index.Snapshots.Any(s => s.Epoch == later.Name && s.Index < log.First)))
+                throw BackupException.Damaged($"a snapshot below {later.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(later.Record.Time));
+        }
+
+        var (point, _, hole) = await PlanFromAsync(
+            index, snapshot, await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+        await CheckForSecondWriterAsync(index, point.Epoch, cancellationToken).ConfigureAwait(false);
+        if (hole is not null && limit > point.Time)
+            throw hole;
+        LogName[] needed = [.. point.Logs.TakeWhile(log => log.FirstTime <= limit)];
+        return point with { Time = Math.Min(limit, needed.Select(static log => log.LastTime).Append(snapshot.Time).Max()), Logs = needed };
+    }
+
+    private static RestorePoint PlanEmptyStart(BackupIndex index, long limit)
+    {
+        if (index is { HasFloor: false, Epochs: [{ Name.Number: 1, Record.History: { CreatedAt: > 0 } history } first, ..] }
+            && (history.AwaitsFirstWrite || limit < history.WrittenAt + MaxLagMs))
+            return new RestorePoint(index, first, Math.Min(limit, first.Record.Time));
+        throw index.Snapshots is [var oldest, ..]
+            ? new BackupException(BackupProblem.Mismatch, $"the oldest restore point is {BackupLocation.FormatTime(oldest.Time)}; choose a later time")
+            : BackupException.Damaged($"the first snapshot is missing or was never completed (to start empty, delete the objects below {BackupNames.GetIndexPrefix(index.Folder)})", null);
+    }
+
+    /// <summary>Returns the last point that starts from a snapshot, its log index, and an error if later entries are missing.</summary>
+    private async Task<(RestorePoint Point, ulong End, BackupException? Hole)> PlanFromAsync(
+        BackupIndex index, SnapshotName snapshot, List<LogName> logs, CancellationToken cancellationToken)
+    {
+        var (exists, body) = await client.ReadAsync(snapshot.Manifest, cancellationToken).ConfigureAwait(false);
+        if (body is null || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
+            throw BackupException.Damaged(DescribeDamage(snapshot.Manifest, exists), index.GetUsableTimeBefore(snapshot.Time));
+        var epoch = index.Epochs.Find(epoch => epoch.Name == snapshot.Epoch)
+            ?? throw BackupException.Damaged($"the backup object {BackupNames.GetRecord(index.Folder, snapshot.Epoch.Number)} is missing or damaged", null);
+        var next = index.FindNextInEpoch(snapshot);
+        var chain = new LogChain(snapshot, logs, next);
+        var hasHole = chain.HasHole || (chain.End < next?.Index
+            && (await client.ReadAsync(next.Manifest, cancellationToken).ConfigureAwait(false)).Body is { } following
+            && chain.End < SnapshotManifest.Decode(following.Bytes.Span)?.PreviousEnd);
+        var hole = hasHole ? BackupException.Damaged($"the backup object after entry {new LogIndex(chain.End)} below {snapshot.Epoch.LogPrefix} is missing", chain.EndTime) : null;
+        return (new RestorePoint(index, epoch, chain.EndTime) { Snapshot = (snapshot, manifest), Logs = chain.Logs }, chain.End, hole);
+    }
+
+    private async IAsyncEnumerable<T> ReadChunksAsync<T>(RestorePoint point, bool isEntries, Parser<T> parse, [EnumeratorCancellation] CancellationToken cancellationToken)
+        where T : class
+    {
+        if (point.Snapshot is not var (snapshot, manifest) || manifest.IsEntries != isEntries)
+            yield break;
+        var chunks = Enumerable.Range(0, manifest.Chunks).Select(snapshot.GetChunk).Select(static name => (name, name));
+        await foreach (var (name, exists, body) in ReadAheadAsync(chunks, cancellationToken).ConfigureAwait(false))
+        {
+            yield return (body is null ? null : parse(body.Bytes.Span))
+                ?? throw BackupException.Damaged(DescribeDamage(name, exists), point.Index.GetUsableTimeBefore(snapshot.Time));
+        }
+    }
+
+    private async IAsyncEnumerable<(T Item, bool Exists, ObjectBody? Body)> ReadAheadAsync<T>(
+        IEnumerable<(T Item, string Name)> objects, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        foreach (var batch in objects.Chunk(ParallelReads))
+        {
+            var results = await Task.WhenAll(batch.Select(item => client.ReadAsync(item.Name, cancellationToken))).ConfigureAwait(false);
+            for (var i = 0; i < batch.Length; i++)
+                yield return (batch[i].Item, results[i].Exists, results[i].Body);
+        }
+    }
+}

@@ -1,0 +1,199 @@
+using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Groups.Driver;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Networking.Driver;
+
+namespace Mosaik.Groups.Backups.Driver;
+
+/// <summary>
+/// Connects one group to the node's backup: a leader uploads, a follower audits, and a member without data restores. The methods run on
+/// the group's event loop unless they are asynchronous or marked as thread-safe.
+/// </summary>
+internal sealed class GroupBackup : IAsyncDisposable
+{
+    private readonly CancellationTokenSource _stop = new();
+    private readonly TaskSet _tasks;
+    private readonly BackupAudit? _audit;
+    private volatile Uploader? _uploader, _previous;
+    private long _lastUploadTime;
+    private bool _isLeaving;
+
+    public GroupBackup(NodeBackup node, GroupContext context, CoreParts parts)
+    {
+        (Node, Context, Parts, Stopped) = (node, context, parts, _stop.Token);
+        _tasks = new TaskSet(context.Scheduler);
+        _audit = node.Destination is { } destination ? new BackupAudit(this, destination) : null;
+        Restore = new GroupRestore(this, new RestorePlanner(this));
+    }
+
+    public NodeBackup Node { get; }
+
+    public GroupContext Context { get; }
+
+    public CoreParts Parts { get; }
+
+    public GroupRestore Restore { get; }
+
+    /// <summary>Canceled when the group has stopped on this node.</summary>
+    public CancellationToken Stopped { get; }
+
+    /// <summary>The core of the current member.</summary>
+    public RaftCore? Raft { get; private set; }
+
+    /// <summary>The history that is backed up. Null until the group has something to back up.</summary>
+    public GroupHistory? History { get; private set; }
+
+    public bool HasLeader { get; private set; }
+
+    /// <summary>Whether a migration is still filling the group. The backup waits, so that no restore point has only some of the items.</summary>
+    public Func<bool> IsIncomplete { get; set; } = static () => false;
+
+    /// <summary>When the last upload succeeded, in Unix milliseconds, or 0. Thread-safe.</summary>
+    public long LastUploadTime { get => Volatile.Read(ref _lastUploadTime); set => Volatile.Write(ref _lastUploadTime, value); }
+
+    public string Folder => BackupNames.GetFolder(Context.Definition.BaseId);
+
+    public string NamePrefix => BackupNames.GetNamePrefix(Context.Identity ?? Context.Definition.Family);
+
+    public string Name => Context.Metadata.Name ?? Context.Definition.Description;
+
+    public string Layout => Context.Layouts?.Record.Text ?? "";
+
+    /// <summary>Whether the group only elects a leader. Its backup keeps the terms, which applications use as fencing tokens.</summary>
+    public bool IsStateless => Context.ApplyWatchdog.Machine == typeof(NoOp);
+
+    /// <summary>Returns a clause that says why a group is never backed up, or null if it is.</summary>
+    public static string? FindExclusion(GroupContext context) =>
+        !context.RequiresQuorum ? "it has no quorum (Safety.Available)"
+        : context.Options.IsStored == false && context.Node.Data is not null ? "its option IsStored is false"
+        : null;
+
+    /// <summary>Switches to a new member.</summary>
+    public void Attach(RaftCore raft)
+    {
+        _uploader?.Close();
+        (Raft, History) = (raft, null);
+        Restore.Reset();
+        if (_audit is not null)
+            raft.ObserveCommits((first, last) => OnCommitting(raft, _audit, first, last));
+    }
+
+    /// <summary>Starts or closes the uploader. Runs in each step, after the history has been updated.</summary>
+    public void EndStep(RaftCore raft, HistoryGate gate)
+    {
+        if (Node.Destination is not { } destination || !raft.IsVoter)
+            return;
+        HasLeader = raft.Leader is not null;
+
+        // A history without writes may still lose a race to bootstrap, so it must not claim the destination yet.
+        var history = gate.Claim.History is { } known && (gate.Claim.HasWrites || !known.RecoveryTerm.IsZero || IsStateless) && !IsIncomplete() ? known : null;
+        if (history is not null && History?.Id != history.Id)
+            _audit?.Expect(history, 1);
+        History = history;
+
+        // An operator's choice between two histories changes the superseded ids, which can entitle this history to the next epoch.
+        var isLeader = raft.Role == RaftRole.Leader;
+        if (_uploader is { IsClosed: false } current && !(isLeader && current.Term == raft.Term && current.History.Superseded == history?.Superseded))
+            current.Close();
+        if (history is null || !isLeader || _uploader is { IsClosed: false } || !raft.Online || raft.Committed.Term != raft.Term || _isLeaving)
+            return;
+        _previous?.Cancel();
+        var next = new Uploader(this, destination.Client, raft, gate, history);
+        _previous = _uploader;
+        _uploader = next;
+        _tasks.Start(() => next.Completion);
+    }
+
+    public void OnExited(Uploader uploader)
+    {
+        _uploader = _uploader == uploader ? null : _uploader;
+        _previous = _previous == uploader ? null : _previous;
+    }
+
+    /// <summary>Adds the lag and the last error to a status. Thread-safe.</summary>
+    public GroupBackupStatus Describe(GroupBackupStatus status)
+    {
+        if (_uploader is { } uploader)
+        {
+            var error = uploader.Error;
+            return status with
+            {
+                Lag = Context.Now - uploader.BehindSince ?? TimeSpan.Zero,
+                LastUpload = LastUploadTime is > 0 and var time ? DateTimeOffset.FromUnixTimeMilliseconds(time) : null,
+                Error = error?.Message,
+                IsConflict = error?.Problem == BackupProblem.Conflict,
+            };
+        }
+
+        return _audit?.BehindSince is { } since
+            ? status with { Lag = Context.Now - since, Error = "a follower cannot find the group's writes in its own destination" }
+            : status with { Exclusion = IsIncomplete() ? "its migration is not complete" : null };
+    }
+
+    /// <summary>Waits until the store has all writes that this member committed as a leader. The member must no longer accept writes.</summary>
+    public async Task FlushAsync()
+    {
+        Uploader[] uploaders = [];
+        await Context.Loop.InvokeAsync(() =>
+        {
+            uploaders = [.. new[] { _previous, _uploader }.OfType<Uploader>()];
+            _uploader?.Close();
+            return _isLeaving = true;
+        }).ConfigureAwait(false);
+        using var deadline = new Deadline(Context.TimeProvider, Context.Node.VoteHandoverTime, "Completing a backup", null, null, Context.Node.Termination);
+        await Task.WhenAll(uploaders.Select(static uploader => uploader.Completion)).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (uploaders is [.., { BehindSince: { } since }])
+            BackupLog.Incomplete(Context.Logger, Context.GroupId, Context.Now - since);
+    }
+
+    /// <summary>Runs background work until the group stops. Thread-safe.</summary>
+    public void Start(Func<Task> work) => _tasks.Start(() => RunUntilStoppedAsync(work));
+
+    public async Task RunUntilStoppedAsync(Func<Task> work)
+    {
+        try
+        {
+            await work().ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // The group or the uploader has stopped.
+        }
+        catch (Exception error)
+        {
+            BackupLog.Failed(Context.Logger, error, Context.GroupId, "a background task has failed");
+        }
+    }
+
+    /// <summary>Logs a failure. All groups share one rate limit, because an outage of the store affects all of them. Thread-safe.</summary>
+    public void LogFailure(BackupException error)
+    {
+        if (Node.Warnings.TryPass($"{error.Problem}", out _))
+            BackupLog.Failed(Context.Logger, error.InnerException, Context.GroupId, error.Message);
+    }
+
+    /// <summary>Abandons all requests. Called once, after the loop has stopped.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        _stop.Cancel();
+        await _tasks.WhenEmptyAsync().ConfigureAwait(false);
+        _stop.Dispose();
+    }
+
+    private void OnCommitting(RaftCore raft, BackupAudit audit, ulong first, ulong last)
+    {
+        // A recovery starts another history in a new term, and commits entries before EndStep can close the uploader.
+        if (_uploader is { IsClosed: false } uploader && uploader.Term == raft.Term)
+        {
+            uploader.Capture(first, last);
+            return;
+        }
+
+        for (var index = last; index >= first && audit.NeedsSample && History is { } history && Parts.Log.TryGet(new LogIndex(index), out var entry); index--)
+        {
+            if (UploadCore.IsWrite(Parts.Machine, entry.Bytes.Span))
+                audit.Expect(history, index);
+        }
+    }
+}

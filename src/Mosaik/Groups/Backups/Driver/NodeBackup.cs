@@ -1,0 +1,112 @@
+using Mosaik.Diagnostics;
+using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Groups.Driver;
+using Mosaik.Networking;
+using Mosaik.Networking.Driver;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Backups.Driver;
+
+/// <summary>The stores and the memory budget that the backups of a node's groups share, and their status. Thread-safe.</summary>
+internal sealed class NodeBackup : IDisposable
+{
+    private static readonly TimeSpan MetricInterval = TimeSpan.FromSeconds(1);
+
+    private readonly NetworkGroups _groups;
+    private long _bufferedBytes;
+
+    /// <exception cref="MosaikConfigurationException">A URL cannot be used.</exception>
+    public NodeBackup(NetworkGroups groups, BackupSettings settings)
+    {
+        (_groups, Settings) = (groups, settings);
+        Warnings = new LogLimiter(Context.TimeProvider, TimeSpan.FromMinutes(1));
+        Destination = Open(settings.Backup, nameof(settings.Backup));
+        Source = Open(settings.RestoreFrom, nameof(settings.RestoreFrom));
+    }
+
+    public BackupSettings Settings { get; }
+
+    /// <summary>The store that <c>Backup</c> names, or null.</summary>
+    public BackupReader? Destination { get; }
+
+    /// <summary>The store that <c>RestoreFrom</c> names, or null. Nothing is ever written through this reader's client.</summary>
+    public BackupReader? Source { get; }
+
+    public LogLimiter Warnings { get; }
+
+    /// <summary>The wall-clock time in Unix milliseconds.</summary>
+    public long Time => Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <inheritdoc cref="BackupLimits.BufferBytes"/>
+    public long MaxBufferedBytes => Settings.Limits.BufferBytes ?? Math.Clamp(Context.Memory.HeapLimit / 16, 12 << 20, 64 << 20);
+
+    private GroupsContext Context => _groups.Context;
+
+    /// <summary>Adjusts the size of the entries that await their upload, and returns the new total.</summary>
+    public long AddBufferedBytes(long bytes) => Interlocked.Add(ref _bufferedBytes, bytes);
+
+    /// <summary>Whether this node has opened the group that a folder of the backup belongs to.</summary>
+    public bool IsOpen(string folder) => Array.Exists(_groups.Drivers, driver => driver.Backup?.Folder == folder);
+
+    /// <summary>Describes the groups in which this node can vote. The other groups are backed up by the services that own them.</summary>
+    public BackupStatus GetStatus(IEnumerable<GroupDriver> drivers) => new(
+        Settings.Backup?.ToString(), Settings.Retention, Settings.Codec.Encrypts,
+        [.. drivers.Where(driver => Destination is not null && driver.Status.Current.Core.CanVote).Select(Describe).OrderBy(static group => group.Name, StringComparer.Ordinal)]);
+
+    /// <summary>Reports findings, and records the lag of each group, until the node stops.</summary>
+    public async Task MonitorAsync(FindingSources findings, CancellationToken stop)
+    {
+        using var registration = findings.Register(GetFindings);
+        GuardedGauge lag = Context.Meter.CreateGauge<long>("mosaik.groups.backup.lag", "ms", "Age of the oldest committed write that the backup lacks.");
+        var timer = new Signal(Context.Scheduler, Context.TimeProvider);
+        using var stopping = stop.Register(timer.Set);
+        while (!await timer.WaitAsync(Destination is null ? Timeout.InfiniteTimeSpan : MetricInterval, CancellationToken.None).ConfigureAwait(false))
+        {
+            foreach (var driver in lag.Enabled ? _groups.Drivers.Where(static driver => driver.Backup is not null) : [])
+                lag.Record((long)(Describe(driver).Lag?.TotalMilliseconds ?? 0), driver.Context.Metrics.Labels);
+        }
+    }
+
+    public IEnumerable<Finding> GetFindings()
+    {
+        var drivers = _groups.Drivers;
+        return BackupFindings.Create(
+            GetStatus(drivers).Groups,
+            refused: drivers.Select(static driver => (GetName(driver), driver.Status.Current.Core is { AwaitsBackup: true, Leader: null } ? driver.Backup?.Restore.Refusal : null)),
+            notRestored: drivers.Select(driver => (GetName(driver), FindDeviation(driver))));
+    }
+
+    public void Dispose()
+    {
+        Destination?.Client.Dispose();
+        Source?.Client.Dispose();
+    }
+
+    private static string GetName(GroupDriver driver) => driver.Statistics.Name ?? $"{driver.GroupId:S}";
+
+    private static GroupBackupStatus Describe(GroupDriver driver)
+    {
+        var status = new GroupBackupStatus(driver.GroupId, GetName(driver));
+        return driver.Backup?.Describe(status) ?? status with { Exclusion = GroupBackup.FindExclusion(driver.Context) };
+    }
+
+    private string? FindDeviation(GroupDriver driver) => driver.Backup?.Restore.Deviation
+        ?? (driver.Status.Current.Core is { IsLeader: true, History: { } history } && history.StartedAt < Settings.RestoreFrom?.Time?.ToUnixTimeMilliseconds()
+            && !history.IsUnconfirmedRestore
+            ? "the replicas still have their data, which the setting never replaces"
+            : null);
+
+    private BackupReader? Open(BackupLocation? location, string option)
+    {
+        try
+        {
+            var store = location is null ? null : Settings.StoreFactory?.Invoke(location.Url) ?? BackupStores.Open(location.Url, Context.Scheduler);
+            return store is null ? null : new BackupReader(new BackupClient(store, Settings.Codec, Context.TimeProvider, Context.Scheduler, Context.Random));
+        }
+        catch (FormatException error)
+        {
+            Dispose();
+            throw new MosaikConfigurationException($"NetworkOptions.{option}", $"cannot be used: {error.Message.TrimEnd('.')}");
+        }
+    }
+}

@@ -1,0 +1,93 @@
+using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Backups.Driver;
+
+/// <summary>Decides how a group starts if no member has its data (docs/protocol/continuous-backup.md#starting-without-data).</summary>
+internal sealed class RestorePlanner(GroupBackup group)
+{
+    /// <summary>Returns the point to restore, or a plan without a point if the group may start empty.</summary>
+    /// <exception cref="BackupException">The group must not start, or the store has failed.</exception>
+    public async Task<RestorePlan> PlanAsync(CancellationToken stop)
+    {
+        var destination = group.Node.Destination;
+        var index = destination is null ? null : await destination.ReadIndexAsync(group.Folder, stop).ConfigureAwait(false);
+        var owner = destination is null ? null : await destination.ReadOwnerAsync(stop).ConfigureAwait(false);
+        if (owner is not null && owner.Network != (UniqueId)group.Context.NetworkId)
+            throw Refuse("Mosaik:Backup holds the backup of a network with another name; give this cluster its own destination, and keep the other one only in Mosaik:RestoreFrom");
+        if (group.Node is not { Source: { } source, Settings.RestoreFrom: { } setting })
+        {
+            if (IsOccupied(owner, index))
+                throw Refuse("Mosaik:Backup holds a backup that this cluster has not restored; set Mosaik:RestoreFrom to that URL, or choose an empty destination to start empty");
+            await RefuseOtherDefinitionAsync(destination, stop).ConfigureAwait(false);
+            return new RestorePlan(null, null);
+        }
+
+        // Applying the setting a second time would roll back everything that the cluster has written since the first time.
+        if (destination is not null && owner is not null && index?.HasApplied(setting) == true)
+        {
+            AdoptCluster(owner);
+            var isLatest = setting.Digest == group.Node.Settings.Backup?.Digest;
+            return await FindAsync(destination, null, stop).ConfigureAwait(false) with
+            {
+                Deviation = isLatest ? null : "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead",
+            };
+        }
+
+        var origin = await source.ReadOwnerAsync(stop).ConfigureAwait(false)
+            ?? throw Refuse("Mosaik:RestoreFrom holds no backup; correct the URL, or remove the setting to start empty");
+        if (origin.Id == owner?.Id)
+            AdoptCluster(owner);
+        else if (IsOccupied(owner, index))
+            throw Refuse("Mosaik:Backup holds another backup than Mosaik:RestoreFrom; choose an empty destination, or restore from that destination");
+        var plan = await FindAsync(source, setting.Time, stop).ConfigureAwait(false);
+
+        // A mistyped year must not restore every group to the empty state before its first write.
+        return plan.Source?.Point.Snapshot is null && setting.Time?.ToUnixTimeMilliseconds() < origin.Time
+            ? throw Refuse($"the time in Mosaik:RestoreFrom precedes the start of the backup at {BackupLocation.FormatTime(origin.Time)}; choose a later time")
+            : plan;
+    }
+
+    private static BackupException Refuse(string reason) => new(BackupProblem.Mismatch, reason);
+
+    private bool IsOccupied(BackupOwner? owner, BackupIndex? index) => (index?.Snapshots.Count > 0 && !group.IsStateless)
+        || owner?.Matches((UniqueId)group.Context.NetworkId, group.Context.Node.Cluster.GetKnownIds()) == false;
+
+    /// <summary>Continues the identity of the cluster that wrote the backup, which entitles this cluster to write to the same destination.</summary>
+    private void AdoptCluster(BackupOwner owner)
+    {
+        if (group.Context.Node.ClusterId is { } configured && !owner.Clusters.Contains(configured))
+            throw Refuse("Mosaik:Backup belongs to another cluster than Mosaik:ClusterId; correct the id, or give this cluster its own destination");
+        group.Context.Node.Cluster.Adopt(owner.Clusters);
+    }
+
+    private async Task<RestorePlan> FindAsync(BackupReader reader, DateTimeOffset? time, CancellationToken stop)
+    {
+        if (await reader.FindAsync(group.Folder, time, stop).ConfigureAwait(false) is { } point)
+            return new RestorePlan((reader, point), null);
+        await RefuseOtherDefinitionAsync(reader, stop).ConfigureAwait(false);
+        return new RestorePlan(null, "the backup contains no write to them, so they started empty");
+    }
+
+    /// <summary>Throws if the backup has a group with this name but another id, which a changed type or key would otherwise leave behind.</summary>
+    private async Task RefuseOtherDefinitionAsync(BackupReader? reader, CancellationToken stop)
+    {
+        if (reader is null || group.Context.Options.AllowEmptyStart || group.IsStateless)
+            return;
+        foreach (var name in await reader.Client.ListAsync(group.NamePrefix, stop).ConfigureAwait(false))
+        {
+            var folder = name[group.NamePrefix.Length..];
+            if (!group.Node.IsOpen(folder) && await reader.ReadIndexAsync(folder, stop).ConfigureAwait(false) is { Snapshots.Count: > 0, Epochs: [.., var other] })
+            {
+                throw Refuse(
+                    $"the backup contains it as \"{WireNames.ForDisplay(other.Record.Label)}\", with other types, another key or other options; use that definition "
+                    + "with Mosaik:RestoreFrom, or set AllowEmptyStart to start it empty");
+            }
+        }
+    }
+}
+
+/// <summary>How a group without data starts.</summary>
+/// <param name="Source">The point to restore and its store, or null to start empty.</param>
+/// <param name="Deviation">A clause that says why the group does not get the state that <c>RestoreFrom</c> names, or null.</param>
+internal sealed record RestorePlan((BackupReader Reader, RestorePoint Point)? Source, string? Deviation);

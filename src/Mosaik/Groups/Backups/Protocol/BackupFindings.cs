@@ -1,0 +1,63 @@
+using Mosaik.Diagnostics;
+
+namespace Mosaik.Groups.Backups.Protocol;
+
+/// <summary>Turns the backup status of a node's groups into findings. Groups share a finding, because most causes affect all of them.</summary>
+internal static class BackupFindings
+{
+    private const int MaxNames = 8, MaxReasons = 3;
+
+    private static readonly TimeSpan MaxHealthyLag = TimeSpan.FromSeconds(10);
+
+    /// <param name="groups">The status of each group.</param>
+    /// <param name="refused">For each group, why it can neither be restored nor start empty, or null.</param>
+    /// <param name="notRestored">For each group, why it lacks the state that <c>RestoreFrom</c> names, or null.</param>
+    public static IEnumerable<Finding> Create(
+        IReadOnlyList<GroupBackupStatus> groups, IEnumerable<(string, string?)> refused, IEnumerable<(string, string?)> notRestored)
+    {
+        var lagging = groups.Where(static group => group.Lag > MaxHealthyLag && !group.IsConflict).ToList();
+        if (Describe(lagging.Select(static group => (group.Name, (string?)(group.Error ?? "the store accepts the uploads too slowly")))) is { } lag)
+        {
+            yield return new Finding(
+                "backup-lag", FindingLevel.Degraded, "The backup is behind.", FormattableString.Invariant($"It lacks the last {lagging.Max(static group => group.Lag)?.TotalSeconds:0} s. {lag}"),
+                "Writes continue, but a restore would lose them.",
+                "Check the store and log event 9200. All replicas need the same Mosaik:Backup, and a directory must be on a volume that they share.");
+        }
+
+        if (Describe(groups.Select(static group => (group.Name, group.IsConflict ? group.Error : null))) is { } conflict)
+        {
+            yield return new Finding(
+                "backup-conflict", FindingLevel.Degraded, "Two clusters use the same backup destination.", conflict,
+                "A restore may not return the data of this cluster.", "Give each cluster its own Mosaik:Backup.");
+        }
+
+        if (Describe(groups.Select(static group => (group.Name, group.Exclusion))) is { } exclusion)
+        {
+            yield return new Finding(
+                "backup-excluded", FindingLevel.Notice, "Some groups are not backed up.", exclusion,
+                "These groups start empty after a restore.", "If their data matters, set Mosaik:Replicas and keep the defaults of Safety and IsStored.");
+        }
+
+        if (Describe(refused) is { } refusal)
+        {
+            yield return new Finding(
+                "restore-required", FindingLevel.Unhealthy, "Some groups have no data, and must not start empty.", refusal,
+                "These groups are offline.", "Correct Mosaik:RestoreFrom or Mosaik:Backup on all replicas.");
+        }
+
+        if (Describe(notRestored) is { } deviation)
+        {
+            yield return new Finding(
+                "restore-skipped", FindingLevel.Notice, "Mosaik:RestoreFrom was not applied to some groups.", deviation,
+                "These groups do not have the state that the setting names.", "Remove the setting. To roll a running cluster back, use 'mosaik backup restore'.");
+        }
+    }
+
+    private static string? Describe(IEnumerable<(string Name, string? Reason)> groups)
+    {
+        var sentences = groups.Where(static group => group.Reason is not null).OrderBy(static group => group.Name, StringComparer.Ordinal)
+            .GroupBy(static group => group.Reason, static group => $"\"{group.Name}\"", StringComparer.Ordinal).Take(MaxReasons)
+            .Select(static names => $"{string.Join(", ", names.Take(MaxNames))}{(names.Skip(MaxNames).Any() ? " and others" : "")}: {names.Key}.").ToList();
+        return sentences.Count == 0 ? null : string.Join(' ', sentences);
+    }
+}

@@ -1,0 +1,103 @@
+using Mosaik.Groups.Protocol.Histories;
+
+namespace Mosaik.Groups.Backups.Protocol;
+
+/// <summary>The epochs and snapshots in the backup of one group, and the rules for choosing among them (docs/protocol/continuous-backup.md#epochs).</summary>
+internal sealed class BackupIndex
+{
+    private readonly List<SnapshotName> _snapshots = [];
+
+    /// <summary>Parses the ordered listing of a group's index. The caller then passes the record of each epoch to <see cref="AddEpoch"/>.</summary>
+    public BackupIndex(string folder, IEnumerable<string> names)
+    {
+        Folder = folder;
+        List<(string Name, (ulong Epoch, ulong Index) Position, SnapshotName? Snapshot)> objects = [];
+        (ulong, ulong) floor = default;
+        foreach (var name in names)
+        {
+            if (name.Split('/', '-') is not [_, _, var number, var kind, .. var rest] || BackupNames.ParseNumber(number) is not { } epoch)
+                continue;
+            var index = (rest is [var first, ..] ? BackupNames.ParseNumber(first) : null) ?? ulong.MaxValue;
+            if (kind == "floor" && index != ulong.MaxValue)
+                (floor, HasFloor) = ((epoch, index), true);
+            var snapshot = kind == "state" && rest is [_, var at, var history, var random] && (BackupNames.ParseTime(at), BackupNames.ParseNumber(random)) is ({ } time, { } nonce)
+                ? new SnapshotName(new EpochName(folder, epoch, history), index, time, nonce)
+                : null;
+            objects.Add((name, (epoch, index), snapshot));
+        }
+
+        foreach (var (name, position, snapshot) in objects)
+        {
+            // A delayed request can recreate a manifest after retention has deleted the snapshot's chunks.
+            if (position.CompareTo(floor) < 0)
+                Expired.Add(name);
+            else if (snapshot is not null)
+                _snapshots.Add(snapshot);
+        }
+
+        EpochNumbers = [.. objects.Select(static item => item.Position.Epoch).Where(epoch => epoch >= floor.Item1).Distinct()];
+    }
+
+    public string Folder { get; }
+
+    /// <summary>Whether retention has removed the group's oldest restore points.</summary>
+    public bool HasFloor { get; }
+
+    /// <summary>The index objects below the floor that have not been deleted yet.</summary>
+    public List<string> Expired { get; } = [];
+
+    public IReadOnlyList<ulong> EpochNumbers { get; }
+
+    /// <summary>The epochs, oldest first.</summary>
+    public List<BackupEpoch> Epochs { get; } = [];
+
+    /// <summary>The snapshots, ordered by epoch and log index.</summary>
+    public IReadOnlyList<SnapshotName> Snapshots => _snapshots;
+
+    public void AddEpoch(ulong number, EpochRecord record)
+    {
+        var name = new EpochName(Folder, number, BackupNames.Abbreviate(record.History.Id));
+        Epochs.Add(new BackupEpoch(name, record));
+        _snapshots.RemoveAll(snapshot => snapshot.Epoch.Number == number && snapshot.Epoch != name);
+    }
+
+    public BackupEpoch? FindEpoch(GroupHistory history) => Epochs.FindLast(epoch => epoch.Record.History.Id == history.Id);
+
+    public SnapshotName? FindLatestSnapshot(EpochName epoch) => _snapshots.FindLast(snapshot => snapshot.Epoch == epoch);
+
+    /// <summary>Returns the snapshot from which a restore to the given time starts.</summary>
+    public SnapshotName? FindSnapshotAt(long time) => _snapshots.FindLast(snapshot => snapshot.Time <= time);
+
+    public SnapshotName? FindNextInEpoch(SnapshotName snapshot) =>
+        _snapshots.ElementAtOrDefault(_snapshots.IndexOf(snapshot) + 1) is { } next && next.Epoch == snapshot.Epoch ? next : null;
+
+    /// <summary>Returns the moment before <paramref name="time"/>, or null if the backup does not reach back that far.</summary>
+    public long? GetUsableTimeBefore(long time) => FindSnapshotAt(time - 1) is null ? null : time - 1;
+
+    /// <summary>Whether a history may start the next epoch, and thereby become the history that a restore uses.</summary>
+    /// <param name="history">The history of the uploading member.</param>
+    /// <param name="isStateless">Whether the group holds no data, so that any history may replace another.</param>
+    public bool MayClaim(GroupHistory history, bool isStateless)
+    {
+        if (Epochs is not [.., { Record.History: var head }])
+            return true;
+        if (isStateless)
+            return head.Id != history.Id;
+
+        // Two histories supersede each other if an operator has kept the original history instead of a restored copy.
+        if (history.Supersedes(head.Id))
+            return head.IsUnconfirmedRestore || !head.Supersedes(history.Id);
+        if (FindEpoch(history) is not null || head.Supersedes(history.Id))
+            return false;
+
+        // A history that was restored from an old backup file does not know the histories that came after that file.
+        var isLaterRestore = history.Origin == head.Origin && history.StartedAt > head.StartedAt;
+        return isLaterRestore || _snapshots.Count == 0;
+    }
+
+    /// <summary>Whether the backup contains data that was written after this <c>RestoreFrom</c> setting had been applied.</summary>
+    public bool HasApplied(BackupLocation restore) =>
+        Epochs.Exists(epoch => epoch.Record.AppliedRestore == restore.Digest && _snapshots.Exists(snapshot => snapshot.Epoch.Number >= epoch.Name.Number));
+}
+
+internal sealed record BackupEpoch(EpochName Name, EpochRecord Record);

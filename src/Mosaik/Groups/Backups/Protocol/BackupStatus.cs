@@ -1,0 +1,39 @@
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Backups.Protocol;
+
+/// <summary>The state of the continuous backup on one node. The destination is null if only <c>RestoreFrom</c> is set.</summary>
+internal sealed record BackupStatus(string? Destination, TimeSpan Retention, bool IsEncrypted, IReadOnlyList<GroupBackupStatus> Groups);
+
+/// <summary>The state of one group's backup on one node. The texts are clauses.</summary>
+internal sealed record GroupBackupStatus(GroupId Id, string Name)
+{
+    /// <summary>The age of the oldest write that the store lacks. Null if another node uploads the group and is not known to be behind.</summary>
+    public TimeSpan? Lag { get; init; }
+
+    public DateTimeOffset? LastUpload { get; init; }
+
+    /// <summary>Why uploads fail, or null.</summary>
+    public string? Error { get; init; }
+
+    /// <summary>Whether <see cref="Error"/> means that another cluster or history uses the destination.</summary>
+    public bool IsConflict { get; init; }
+
+    /// <summary>Why the group is not backed up at all, or null.</summary>
+    public string? Exclusion { get; init; }
+}
+
+/// <summary>What a store can restore of one group.</summary>
+/// <param name="Folder">The group's folder in the store.</param>
+/// <param name="Name">The group's name.</param>
+/// <param name="Label">The group's kind and types.</param>
+internal sealed record BackedUpGroup(string Folder, string Name, string Label)
+{
+    /// <summary>The periods in which every moment is a restore point, oldest first. Each period ends with its last write.</summary>
+    public List<(DateTimeOffset From, DateTimeOffset To)> Ranges { get; } = [];
+
+    /// <summary>The objects that were found to be missing, damaged or unreadable.</summary>
+    public List<BackupException> Problems { get; } = [];
+
+    public long Bytes { get; set; }
+}

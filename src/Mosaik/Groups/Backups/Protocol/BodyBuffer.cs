@@ -1,0 +1,90 @@
+using System.Buffers;
+using Mosaik.Groups.Protocol.Raft.Messages;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Backups.Protocol;
+
+/// <summary>Builds the body of a log object or a snapshot chunk in pooled memory, and parses such bodies.</summary>
+internal sealed class BodyBuffer
+{
+    private const int MaxPrefixBytes = 32;
+
+    private byte[] _bytes = [];
+    private (Term Term, long Time)? _stamp;
+
+    public int Length { get; private set; }
+
+    public int Capacity => _bytes.Length;
+
+    public ReadOnlyMemory<byte> Written => _bytes.AsMemory(0, Length);
+
+    /// <summary>Parses the pieces of a snapshot, or returns null if the body is malformed. Each piece is a copy, so that it can be freed alone.</summary>
+    public static List<byte[]>? ReadPieces(ReadOnlySpan<byte> body)
+    {
+        var reader = new PostcardReader(body);
+        List<byte[]> pieces = [];
+        while (!reader.IsAtEnd && reader.TryReadBytes(out var piece))
+            pieces.Add(piece.ToArray());
+        return reader.IsValid() ? pieces : null;
+    }
+
+    /// <summary>Parses log entries and their commit times, or returns null if the body is malformed.</summary>
+    public static List<(LogEntry Entry, long Time)>? ReadEntries(ReadOnlySpan<byte> body)
+    {
+        var reader = new PostcardReader(body);
+        List<(LogEntry, long)> entries = [];
+        var (term, time) = (Term.Zero, 0L);
+        while (reader.IsValid() && !reader.IsAtEnd && reader.TryReadBytes(out var entry))
+        {
+            if (entry.IsEmpty)
+                (term, time) = (new Term(reader.ReadUInt64(RaftWire.NumberLimit - 1)), (long)reader.ReadUInt64(BackupNames.MaxTime));
+            else
+                entries.Add((new LogEntry(term, entry.ToArray()), time));
+        }
+
+        return reader.IsValid() ? entries : null;
+    }
+
+    public void AddPiece(ReadOnlySpan<byte> piece)
+    {
+        var writer = Reserve(piece.Length);
+        writer.WriteBytes(piece);
+        Length += writer.Position;
+    }
+
+    /// <summary>Adds an entry. No entry of a quorum-based group is empty, so an empty item announces a new term and commit time.</summary>
+    public void AddEntry(Term term, ReadOnlySpan<byte> entry, long time)
+    {
+        if (_stamp != (term, time))
+        {
+            var writer = Reserve(0);
+            writer.WriteCount(0);
+            term.Write(ref writer);
+            writer.WriteUInt64((ulong)time);
+            (_stamp, Length) = ((term, time), Length + writer.Position);
+        }
+
+        AddPiece(entry);
+    }
+
+    /// <summary>Empties the buffer, and returns its memory to the pool.</summary>
+    public void Clear()
+    {
+        ArrayPool<byte>.Shared.Return(_bytes);
+        (_bytes, _stamp, Length) = ([], null, 0);
+    }
+
+    private PostcardWriter Reserve(int bytes)
+    {
+        if (Length + bytes + MaxPrefixBytes is var needed && needed > _bytes.Length)
+        {
+            var larger = ArrayPool<byte>.Shared.Rent(needed);
+            Written.CopyTo(larger);
+            ArrayPool<byte>.Shared.Return(_bytes);
+            _bytes = larger;
+        }
+
+        return new PostcardWriter(_bytes.AsSpan(Length));
+    }
+}

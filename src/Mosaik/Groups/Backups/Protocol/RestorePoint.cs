@@ -1,0 +1,33 @@
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+
+namespace Mosaik.Groups.Backups.Protocol;
+
+/// <summary>The objects that restore one group to a point in time.</summary>
+/// <param name="Index">The group's backup.</param>
+/// <param name="Epoch">The epoch that contains the point.</param>
+/// <param name="Time">The point in Unix milliseconds. It precedes the requested time if the backup has no write in between.</param>
+internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long Time)
+{
+    /// <summary>The snapshot, or null if the point precedes the group's first write.</summary>
+    public (SnapshotName Name, SnapshotManifest Manifest)? Snapshot { get; init; }
+
+    /// <summary>The log objects after the snapshot. The last object may contain entries after <see cref="Time"/>.</summary>
+    public IReadOnlyList<LogName> Logs { get; init; } = [];
+
+    /// <summary>Creates the history of the restored group. It replaces all histories in the backup, and starts in a higher term.</summary>
+    public GroupHistory CreateHistory(Term lastTerm, UniqueId id, DateTimeOffset now)
+    {
+        var histories = Index.Epochs.ConvertAll(static epoch => epoch.Record.History);
+        var term = RaftCore.RecoveryTermAfter(histories.Select(static history => history.RecoveryTerm).Append(lastTerm).Max());
+        var restored = Epoch.Record.History;
+
+        // A group that is restored to a time before its first write must not inherit the time of that write.
+        var predecessor = Snapshot is null ? new GroupHistory(restored.Id, restored.Origin, restored.CreatedAt, restored.StartedAt) : restored;
+        return GroupHistory.SuccessorOf(predecessor, id, term, now).Supersede(histories.Select(static history => history.Id).Reverse()) with
+        {
+            IsUnconfirmedRestore = true,
+        };
+    }
+}

@@ -1,0 +1,76 @@
+using Mosaik.Groups.Backups.Driver;
+using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Primitives;
+
+namespace Mosaik;
+
+/// <content>The options for continuous backup and restore.</content>
+public sealed partial record NetworkOptions
+{
+    private const int MinBackupKeyLength = 32;
+
+    /// <summary>
+    /// The URL to which all groups and collections with a quorum are backed up continuously, such as <c>file:///backups/shop</c> or
+    /// <c>s3://bucket/shop</c>. All replicas need the same value. A cluster without data does not start if this destination holds a backup,
+    /// unless <see cref="RestoreFrom"/> is set. Null (the default) disables the backup.
+    /// </summary>
+    public string? Backup { get; init; }
+
+    /// <summary>
+    /// The URL of the backup from which a group is restored if no replica has its data. Append a time, as in
+    /// <c>s3://bucket/shop@2026-12-27T10:00Z</c>, for a point-in-time restore. The option never replaces existing data. Null (the default)
+    /// restores nothing.
+    /// </summary>
+    public string? RestoreFrom { get; init; }
+
+    /// <summary>How far back the backup can be restored. The default is 7 days, and the minimum is 1 hour. The latest state never expires.</summary>
+    public TimeSpan BackupRetention { get; init; } = TimeSpan.FromDays(7);
+
+    /// <summary>
+    /// A random secret of at least 32 characters that encrypts the backup. A restore needs the same key. Null (the default) stores the
+    /// backup unencrypted.
+    /// </summary>
+    public string? BackupKey { get; init; }
+
+    /// <summary>
+    /// A second key for reading backups: the previous <see cref="BackupKey"/> after a key rotation, or the key of another cluster's
+    /// backup in <see cref="RestoreFrom"/>. The default is null.
+    /// </summary>
+    public string? PreviousBackupKey { get; init; }
+
+    /// <summary>Replaces the store, the limits or the retention period in tests and in the simulation.</summary>
+    internal Func<BackupSettings, BackupSettings> AdjustBackup { get; init; } = static settings => settings;
+
+    /// <summary>Validates the backup options. Returns null if the node neither writes nor restores a backup.</summary>
+    internal BackupSettings? ParseBackupSettings()
+    {
+        var (backup, source) = (ParseLocation(Backup, nameof(Backup)), ParseLocation(RestoreFrom, nameof(RestoreFrom)));
+        if (backup?.Time is not null)
+            throw Invalid(nameof(Backup), $"must not contain a time, which belongs in {nameof(RestoreFrom)}");
+
+        // A number without a unit means seconds in the configuration, so "30" must not delete a month of restore points.
+        if (BackupRetention < TimeSpan.FromHours(1))
+            throw Invalid(nameof(BackupRetention), "must be at least 1 hour; write 30 days as 30d");
+        CheckBackupKey(BackupKey, nameof(BackupKey));
+        CheckBackupKey(PreviousBackupKey, nameof(PreviousBackupKey));
+        return (backup ?? source) is null ? null : AdjustBackup(new BackupSettings(backup, source, new ObjectCodec(BackupKey, PreviousBackupKey), BackupRetention, new BackupLimits()));
+    }
+
+    private static void CheckBackupKey(string? key, string property)
+    {
+        if (key is not null && SettingText.Trim(key).Length < MinBackupKeyLength)
+            throw Invalid(property, "must have at least 32 characters; generate a key with 'openssl rand -hex 32'");
+    }
+
+    private static BackupLocation? ParseLocation(string? text, string property)
+    {
+        try
+        {
+            return text is null ? null : BackupLocation.Parse(text);
+        }
+        catch (FormatException error)
+        {
+            throw Invalid(property, $"cannot be used: {error.Message}");
+        }
+    }
+}
