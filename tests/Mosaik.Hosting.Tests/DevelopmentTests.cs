@@ -65,6 +65,19 @@ public sealed class DevelopmentTests : ClusterHosts
         Assert.Empty(Root.GetFileSystemInfos());
     }
 
+    [Fact]
+    public async Task A_schedule_fires_if_the_fake_clock_advances_directly_after_the_start()
+    {
+        var clock = new FakeTimeProvider();
+        using var host = await StartAsync("Development", builder =>
+        {
+            builder.Services.AddSingleton<TimeProvider>(clock);
+            AddApplication(builder).AddRecurringJob("nightly", "0 3 * * *", static _ => "report");
+        });
+        clock.Advance(TimeSpan.FromHours(3));
+        Assert.Equal("report", await ReadJobAsync());
+    }
+
     [Theory]
     [InlineData("GetDocument.Insider"), InlineData("ef")]
     public async Task A_build_tool_uses_neither_the_port_nor_the_data_of_the_running_service(string tool)
@@ -81,6 +94,8 @@ public sealed class DevelopmentTests : ClusterHosts
             "DataDirectory=data", "Collections:stock:IsStored=true", $"Listen={Get<Network>(service).Local.Address.EndPoints.First()}");
         await Get<WorkQueue<string>>(build).EnqueueAsync("from the build");
         Assert.Null(await Get<Table<string, int>>(build).GetAsync("apple"));
+        await Get<WorkQueue<string>>(service).EnqueueAsync("from the service");
+        Assert.Equal("from the service", await ReadJobAsync());
     }
 
     private Task<string> ReadJobAsync() => _jobs.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);
@@ -88,7 +103,8 @@ public sealed class DevelopmentTests : ClusterHosts
     private WorkQueueBuilder<string> AddApplication(IHostApplicationBuilder builder)
     {
         builder.Services.AddSingleton(_jobs);
-        return AddShop(builder).AddTable<string, int>("stock").AddWorkQueue<string>("mails").AddWorker<Recorder>();
+        AddShop(builder).AddTable<string, int>("stock"); // as a separate module would
+        return builder.AddMosaikCluster("shop").AddWorkQueue<string>("mails").AddWorker<Recorder>();
     }
 
     private sealed class Recorder(Channel<string> jobs) : IWorker<string>

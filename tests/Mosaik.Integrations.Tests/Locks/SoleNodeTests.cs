@@ -40,7 +40,7 @@ public sealed class SoleNodeTests : IDisposable
     [Fact]
     public async Task A_restart_after_a_kill_frees_the_lock_and_resumes_the_job()
     {
-        for (var run = 0; run < 2; run++)
+        for (var run = 0; run < 5; run++)
         {
             using var host = Build("Development");
             await host.StartAsync();
