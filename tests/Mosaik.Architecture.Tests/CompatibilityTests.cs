@@ -7,7 +7,7 @@ public sealed class CompatibilityTests
 {
     public static TheoryData<string> Assemblies =>
         ["Mosaik", "Mosaik.Quic", "Mosaik.Postcard", "Mosaik.Waiting", "Mosaik.Testing", "Mosaik.Hosting", "Mosaik.Relay", "Mosaik.Tickets",
-        "Mosaik.FusionCache", "Mosaik.ServiceDiscovery", "Mosaik.Aspire",
+        "Mosaik.EntityFrameworkCore", "Mosaik.FusionCache", "Mosaik.ServiceDiscovery", "Mosaik.Aspire",
         "Mosaik.DistributedLock", "Mosaik.Orleans",
         "Mosaik.AspNetCore", "Mosaik.Ui"];
 

@@ -30,13 +30,14 @@ internal static class Modules
         ["Codecs"] = "Waiting Postcard Primitives Groups",
         ["Services"] = $"{Node} Groups Codecs",
         ["Collections"] = $"{Node} {Replication}",
-        ["Tables"] = $"{Node} {Replication} Collections",
+        ["Tables"] = $"{Node} {Replication} Collections Jobs",
         ["Caching"] = $"{Node} {Replication} Streams Collections",
         ["Jobs"] = $"{Node} {Replication}",
         ["Monitoring"] = $"Waiting Postcard Primitives Diagnostics Networking Discovery Streams {Replication} {DataTypes}",
         ["Mosaik"] = $"{Node} Mdns Mainline Relay Streams Protocols {Replication} {DataTypes} Monitoring",
         ["Hosting"] = $"Postcard Quic Primitives Diagnostics Networking Discovery Streams {Replication} {DataTypes} Monitoring Mosaik",
         ["AspNetCore"] = $"Waiting Postcard Primitives Diagnostics Networking Discovery Streams {Replication} Collections Tables Caching Mosaik Hosting",
+        ["EntityFrameworkCore"] = "Waiting Primitives Networking Discovery Groups Services Jobs Mosaik Hosting",
         ["FusionCache"] = "Waiting Primitives Networking Streams Mosaik",
         ["Ui"] = $"Primitives Networking {Replication} {DataTypes} Monitoring Mosaik",
         ["Tickets"] = "Waiting Postcard Primitives Diagnostics Networking Discovery Mosaik",
@@ -78,7 +79,7 @@ internal static class Modules
 
     /// <summary>Whether a file is in the namespace where .NET programs find all extensions of their services or applications.</summary>
     public static bool IsHostExtension(string declaration) =>
-        declaration is "namespace Aspire.Hosting;" or "namespace Orleans.Hosting;"
+        declaration is "namespace Aspire.Hosting;" or "namespace Orleans.Hosting;" or "namespace Microsoft.EntityFrameworkCore;"
             or "namespace Microsoft.Extensions.DependencyInjection;" or "namespace Microsoft.AspNetCore.Builder;";
 
     /// <summary>
@@ -107,6 +108,7 @@ internal static class Modules
             System.Reflection.Assembly.Load("Mosaik.AspNetCore"),
             System.Reflection.Assembly.Load("Mosaik.ServiceDiscovery"),
             System.Reflection.Assembly.Load("Mosaik.Aspire"),
+            System.Reflection.Assembly.Load("Mosaik.EntityFrameworkCore"),
             System.Reflection.Assembly.Load("Mosaik.FusionCache"),
             System.Reflection.Assembly.Load("Mosaik.Ui"),
             System.Reflection.Assembly.Load("Mosaik.Tickets"),

@@ -14,6 +14,7 @@ using Mosaik.Simulation.Groups.Calm;
 using Mosaik.Simulation.Jobs;
 using Mosaik.Simulation.Journal;
 using Mosaik.Simulation.Migrations;
+using Mosaik.Simulation.Outbox;
 using Mosaik.Simulation.Persistence;
 using Mosaik.Simulation.Quic;
 using Mosaik.Simulation.Raft;
@@ -32,6 +33,7 @@ internal static class Worlds
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
             new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ClocksWorldKind(), new MigrationsWorldKind(),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
+        new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true),
         FaultyStoreScenario.World, RestoreScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter];

@@ -1,4 +1,5 @@
 using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
 
@@ -36,7 +37,7 @@ public sealed partial class WorkQueue<T>
         {
             var job = new Job<T>(execution, _values.Decode(new JobBody(execution.Job.Body).Payload, execution.Job.Number));
             if (findRoute(job.Value) is { } route)
-                return new(route.Policy, token => route.RunAsync(job, token));
+                return new(route.Policy, OutboxOrigin.WrapHandler(_services, execution.Job.Body, token => route.RunAsync(job, token)));
 
             // A group also holds the jobs from before its subscription. A job that another release of the group subscribes to must stay.
             var type = JobTypeNames<T>.Get(job.Value?.GetType() ?? typeof(T));

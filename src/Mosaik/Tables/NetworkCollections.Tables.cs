@@ -38,6 +38,6 @@ public sealed partial class NetworkCollections
             (row, at) => new TableCommand.CopyExpiring(codec.Set(codec.SortKeyOf(row.Key), row.Key, row.Value, RowLifetime.Until(at))).Encode());
         return new(Open(
             TableKind.Instance, store, options, isWriter: true, createCore: null, [typeof(TKey), typeof(TValue)], codec.Values, [KeyRole<TKey>("key")], plan,
-            (instance, signature) => new TableMachine(signature, new TableDriver(instance, _context, _logger))));
+            (instance, signature) => new TableMachine(signature, new TableDriver(instance, Services, _logger))));
     }
 }

@@ -49,10 +49,15 @@ public sealed partial class Table<TKey, TValue>
                 var contended = _driver.Contention.FindContendedKey(proposal, isQueued: waiter is not null);
                 if (contended is null)
                 {
+                    var hasJobs = proposal.HasJobs();
+                    if (hasJobs)
+                        await _driver.Writer.ActivateOutboxAsync(cancellationToken).ConfigureAwait(false);
                     var outcome = NeedsLog(state, proposal, rejected) ? await CommitAsync(proposal, Remaining(), discarded, cancellationToken).ConfigureAwait(false) : 0;
                     if (outcome is { } revision)
                     {
                         error?.Throw();
+                        if (hasJobs)
+                            _driver.Outbox.OnCommitted(proposal);
                         return revision == 0 ? Revision : new Revision(revision);
                     }
 
@@ -111,7 +116,7 @@ public sealed partial class Table<TKey, TValue>
     private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) Attempt(Action<TableTransaction<TKey, TValue>> function, uint conflicts)
     {
         var state = TableState.Of(State);
-        var transaction = new TableTransaction<TKey, TValue>(state, Codec, _maxBytes);
+        var transaction = new TableTransaction<TKey, TValue>(state, Codec, _maxBytes, _driver.Outbox);
         try
         {
             function(transaction);

@@ -1,5 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Collections.Protocol;
+using Mosaik.Jobs;
+using Mosaik.Tables.Driver;
 using Mosaik.Tables.Protocol;
 
 namespace Mosaik.Collections;
@@ -16,6 +18,7 @@ public sealed class TableTransaction<TKey, TValue>
     private readonly TableState _state;
     private readonly RowCodec<TKey, TValue> _codec;
     private readonly int _maxBytes;
+    private readonly TableOutboxStore _outbox;
     private readonly List<ReadCondition> _conditions = [];
     private readonly List<RowWrite> _writes = [];
 
@@ -28,7 +31,8 @@ public sealed class TableTransaction<TKey, TValue>
     private long _rowsRead, _bytes;
     private bool _isClosed;
 
-    internal TableTransaction(TableState state, RowCodec<TKey, TValue> codec, int maxBytes) => (_state, _codec, _maxBytes) = (state, codec, maxBytes);
+    internal TableTransaction(TableState state, RowCodec<TKey, TValue> codec, int maxBytes, TableOutboxStore outbox) =>
+        (_state, _codec, _maxBytes, _outbox) = (state, codec, maxBytes, outbox);
 
     /// <inheritdoc cref="TableSnapshot{TKey, TValue}.Find"/>
     public TableRow<TKey, TValue>? Find(TKey key) => Read(_codec.SortKeyOf(key)) is { } item ? new(item, _codec.Values, isPrivate: true) : null;
@@ -77,6 +81,21 @@ public sealed class TableTransaction<TKey, TValue>
     public void Remove(TKey key) => Write(_codec.Change(WriteKind.Remove, key));
 
     /// <summary>
+    /// Enqueues a job exactly once if the transaction commits, and never otherwise (a transactional outbox). The job reaches the queue
+    /// shortly after the commit. While the queue is unavailable or full, the table keeps the job.
+    /// </summary>
+    /// <remarks>The first use activates feature level 3 in the table, after which older versions of Mosaik cannot open the table.</remarks>
+    /// <typeparam name="T">The type of the job's payload.</typeparam>
+    /// <param name="queue">A work queue that is open on the same node.</param>
+    /// <param name="value">The payload, which is serialized immediately.</param>
+    /// <param name="options">The options of the job, or null for none. A delay starts at the commit.</param>
+    public void Enqueue<T>(WorkQueue<T> queue, T value, JobOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(queue);
+        Write(_outbox.CreateWrite(queue, value, options));
+    }
+
+    /// <summary>
     /// Finishes the attempt and returns its proposal. If the function has thrown, the writes are dropped, and only the reads are validated.
     /// </summary>
     internal Proposal Close(uint conflicts, bool hasFailed)
@@ -108,6 +127,8 @@ public sealed class TableTransaction<TKey, TValue>
             (_overlay = RowIndex.ByKey()).Tree.Reset(_state.Items);
         for (; _overlaid < _writes.Count; _overlaid++)
         {
+            if (_writes[_overlaid].Kind == WriteKind.Enqueue)
+                continue;
             var sortKey = _writes[_overlaid].SortKey;
             if (_rowsByKey[sortKey] is { } written)
                 _overlay.Put(written);
@@ -136,7 +157,8 @@ public sealed class TableTransaction<TKey, TValue>
         _codec.RequireCommand(_bytes + write.CountBytes(), _maxBytes);
         _bytes += write.CountBytes();
         _writes.Add(write);
-        _rowsByKey[write.SortKey] = write.Kind == WriteKind.Set ? TableItem.Of(new SavedRow(write.SortKey, write.Content, 0, 0, 0, TableChangeKind.Set)) : null;
+        if (write.Kind != WriteKind.Enqueue)
+            _rowsByKey[write.SortKey] = write.Kind == WriteKind.Set ? TableItem.Of(new SavedRow(write.SortKey, write.Content, 0, 0, 0, TableChangeKind.Set)) : null;
     }
 
     private void ThrowIfClosed()

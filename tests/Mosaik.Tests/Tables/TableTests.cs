@@ -54,7 +54,7 @@ public sealed class TableTests : IDisposable
             Assert.Equal(present.Where(i => i > from), Values(table.Snapshot().After(all[from])));
             Assert.Equal(present.Where(i => all[i].a == all[from].a), Values(table.StartingWith(all[from].a)));
 
-            var transaction = new TableTransaction<(Rank, int, Rank?), int>(TableState.Of(table.State), table.Codec, int.MaxValue);
+            var transaction = new TableTransaction<(Rank, int, Rank?), int>(TableState.Of(table.State), table.Codec, int.MaxValue, null!); // it enqueues no job
             Assert.Equal(inside, Values(transaction.Range(all[from], all[to])));
             var reads = transaction.Close(0, hasFailed: false).Conditions;
             Assert.Equal(all.Take(from..to), all.Where(key => Array.Exists(reads, read => read.Covers(table.Codec.SortKeyOf(key)))));

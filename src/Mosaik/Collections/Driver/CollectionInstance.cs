@@ -4,6 +4,7 @@ using Mosaik.Collections.Driver.Migrating;
 using Mosaik.Collections.Protocol;
 using Mosaik.Groups;
 using Mosaik.Groups.Protocol.Definitions;
+using Mosaik.Primitives;
 using Mosaik.Services.Driver;
 using Mosaik.Services.Protocol;
 
@@ -86,6 +87,9 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     public override int? Count => Published.Items.Count;
 
     public override ExportedState? Export() => Published is var state && state != CollectionState.Unloaded ? ((CollectionKind)Definition.Type).Export(state.Items) : null;
+
+    public override ValueTask CatchUpAsync(GroupId baseId, CancellationToken cancellationToken) =>
+        Group.Definition.BaseId == baseId ? Barrier.WaitAsync(TimeSpan.FromDays(1), cancellationToken) : default;
 
     public override Task BeforeLeavingAsync() => Custom?.BeforeLeavingAsync() ?? Task.CompletedTask;
 

@@ -87,9 +87,11 @@ internal sealed partial class JobDriver
     }
 
     /// <summary>Offers a batch from an outbox, and returns the source's receipt as of that command or a later command.</summary>
-    public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, CancellationToken cancellationToken)
+    public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool sharesQuota, CancellationToken cancellationToken)
     {
-        var bytes = Read(static table => Math.Max(1L, table.Groups.Count)) * batch.Jobs.Sum(static job => JobLimits.Overhead + job.Job.Length);
+        // An outbox that has filled the node's quota can free space only by forwarding, so the quota must not keep its jobs from idle workers.
+        var bytes = Read(table => sharesQuota && table.Groups.All(static group => group.Waiting == 0) ? 0 : Math.Max(1L, table.Groups.Count))
+            * batch.Jobs.Sum(static job => JobLimits.Overhead + job.Job.Length);
         await Group.Quota.AdmitAsync(bytes, new JobControl(ControlVerb.Forward) { Batch = batch }, control => ControlAsync(control, cancellationToken)).ConfigureAwait(false);
         return Read(table => table.Receipts.Find(batch.Source));
     }

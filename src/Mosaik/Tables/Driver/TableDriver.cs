@@ -6,6 +6,7 @@ using Mosaik.Groups;
 using Mosaik.Groups.Driver;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Primitives;
+using Mosaik.Services.Driver;
 using Mosaik.Tables.Protocol;
 using Mosaik.Waiting;
 
@@ -31,12 +32,14 @@ internal sealed class TableDriver
     private bool _wasSuspended;
     private volatile bool _isSweeping;
 
-    public TableDriver(CollectionInstance instance, GroupsContext context, ILogger logger)
+    public TableDriver(CollectionInstance instance, ServiceRegistry services, ILogger logger)
     {
+        var context = services.Groups.Context;
         (_instance, _context, _logger) = (instance, context, logger);
         Session = context.Random.NextUInt64() | 1; // never 0, which marks a row without an owner
         Writer = new TableWriter(this, instance, context);
         Contention = new Contention(context);
+        Outbox = new TableOutboxStore(this, instance, services, logger);
         _core = NewCore();
         _countExpired = instance.Metrics.AddCounter(
             context.Meter.CreateCounter<long>("mosaik.collections.table.expired", null, "Rows that expired on this replica."));
@@ -49,6 +52,10 @@ internal sealed class TableDriver
     public TableWriter Writer { get; }
 
     public Contention Contention { get; }
+
+    public TableOutboxStore Outbox { get; }
+
+    public bool HasJobs => Read(static core => !core.Outbox.IsEmpty);
 
     /// <inheritdoc cref="TableCore.CopiedValues"/>
     public List<ReadOnlyMemory<byte>> CopiedValues { get; } = [];
@@ -64,7 +71,7 @@ internal sealed class TableDriver
     public CancellationToken HistoryDiscarded => Volatile.Read(ref _historyDiscarded).Token;
 
     /// <summary>Completes after the group has stopped.</summary>
-    public Task Completion => Writer.Completion;
+    public Task Completion => Task.WhenAll(Writer.Completion, Outbox.Completion);
 
     /// <summary>Starts the client session that submits this node's writes. Call it after the group has been created.</summary>
     public void Start() => Writer.Start(_instance.Group);
@@ -96,7 +103,7 @@ internal sealed class TableDriver
                 _instance.Publish(_core.Freeze());
             if (_core.ExpiredRows != expired)
                 _countExpired(_core.ExpiredRows - expired);
-            if (_core.NextExpiry >= expiry && !hadLeases && _core.Leases.Count == 0)
+            if (_core.NextExpiry >= expiry && !hadLeases && _core.Leases.Count == 0 && _core.Outbox.IsEmpty)
                 return;
         }
 

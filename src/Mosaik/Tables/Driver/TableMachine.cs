@@ -19,7 +19,7 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 {
     public UniqueId Signature => signature;
 
-    public int MaxFeatureLevel => 2;
+    public int MaxFeatureLevel => TableOutbox.FeatureLevel;
 
     public IStateSync StateSync { get; } = TableKind.Instance.Sync with { RetainedCommands = driver.Limits.RetainedCommands };
 
@@ -42,6 +42,8 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
     public TableDriver Owner => driver;
 
     public Task Completion => driver.Completion;
+
+    public bool HasJobs => driver.HasJobs;
 
     public void Start() => driver.Start();
 
@@ -67,7 +69,12 @@ internal sealed class TableMachine(UniqueId signature, TableDriver driver)
 
     public Unit Query(Unit query) => query; // readers use the published state
 
-    public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => command is [>= TableCommand.FirstTagOfLevel2, ..] ? 2 : 1;
+    public int GetFeatureLevel(ReadOnlySpan<byte> command, IDatumCodec<byte[]> codec) => command switch
+    {
+        [>= TableCommand.FirstTagOfLevel3, ..] => 3,
+        [>= TableCommand.FirstTagOfLevel2, ..] => 2,
+        _ => 1,
+    };
 
     public void OnRewindDue() => driver.Writer.Wake();
 

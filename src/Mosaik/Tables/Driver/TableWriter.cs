@@ -65,8 +65,23 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         return call.Outcome.WaitAsync(cancellationToken);
     }
 
+    /// <summary>Activates the feature level that a transaction with jobs needs, and fails as a write would.</summary>
+    public async ValueTask ActivateOutboxAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Group.ActivateFeatureLevelAsync(TableOutbox.FeatureLevel, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is GroupOfflineException or GroupTerminatedException or ObjectDisposedException)
+        {
+            throw TranslateError(error);
+        }
+    }
+
     protected override TimeSpan Advance()
     {
+        if (driver.HasJobs)
+            driver.Outbox.StartForwarder();
         var next = driver.RunExpiration(out _needsLease);
         lock (Gate)
         {
@@ -126,7 +141,10 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         {
             _isRetrying = isRetry;
             var proposals = Calls.Build(static call => call.Proposal, NoOp);
-            return proposals is [var only] && ReferenceEquals(only, ClearAll) ? new TableCommand.Clear() : new TableCommand.Batch(_number, proposals);
+            var batch = new TableCommand.Batch(_number, proposals);
+            return proposals is [var only] && ReferenceEquals(only, ClearAll) ? new TableCommand.Clear()
+                : batch.HasJobs() ? new TableCommand.BatchWithJobs(_number, proposals)
+                : batch;
         }
     }
 

@@ -19,6 +19,8 @@ internal sealed record Proposal(ReadCondition[] Conditions, RowWrite[] Writes, u
 
     public long CountBytes() => Conditions.Sum(static condition => condition.CountBytes()) + Writes.Sum(static write => write.CountBytes());
 
+    public bool HasJobs() => Array.Exists(Writes, static write => write.Kind == WriteKind.Enqueue);
+
     public bool IsValid() =>
         CountRead() <= TableLimits.TransactionRows && Writes.Length <= TableLimits.TransactionRows && Array.TrueForAll(Writes, static write => write.IsValid());
 }
@@ -57,7 +59,7 @@ internal readonly record struct RowWrite(WriteKind Kind, byte[] SortKey, byte[] 
         var reader = new PostcardReader(Content, PostcardForm.Canonical);
         return SortKey.Length <= TableLimits.SortKeyBytes && Milliseconds is >= 0 and <= AgreedClock.MaxTimestamp
             && (Kind != WriteKind.Set || (reader.TryReadBytes(TableLimits.KeyBytes, out _) && reader.TryReadBytes(TableLimits.ValueBytes, out _)))
-            && reader.IsAtEnd;
+            && (Kind == WriteKind.Enqueue ? Content.Length is > TableOutbox.IdBytes and <= TableLimits.ValueBytes : reader.IsAtEnd);
     }
 }
 
@@ -67,6 +69,9 @@ internal enum WriteKind
     Set = 0,
     Remove = 1,
     Touch = 2,
+
+    /// <summary>Adds a job to the outbox. The sort key is the queue's address, and the content is a random id followed by the job.</summary>
+    Enqueue = 3,
 }
 
 /// <summary>The kinds of <see cref="RowLifetime"/>. The numeric values are part of the wire and storage formats.</summary>

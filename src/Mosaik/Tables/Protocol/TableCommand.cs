@@ -1,4 +1,5 @@
 using Mosaik.Groups.Protocol.Calls;
+using Mosaik.Jobs.Protocol.Outbox;
 using Mosaik.Postcard;
 using PolyType;
 
@@ -16,16 +17,19 @@ namespace Mosaik.Tables.Protocol;
 [DerivedTypeShape(typeof(Clear), Tag = 5)]
 [DerivedTypeShape(typeof(ExpireRows), Tag = FirstTagOfLevel2)]
 [DerivedTypeShape(typeof(CopyExpiring), Tag = 7)]
+[DerivedTypeShape(typeof(BatchWithJobs), Tag = FirstTagOfLevel3)]
+[DerivedTypeShape(typeof(Acknowledge), Tag = 9)]
 internal abstract partial record TableCommand
 {
-    public const int FirstTagOfLevel2 = 6;
+    public const int FirstTagOfLevel2 = 6, FirstTagOfLevel3 = 8;
 
     /// <summary>Decodes a command, or returns null if it is malformed or exceeds a limit.</summary>
     public static TableCommand? Decode(ReadOnlySpan<byte> bytes) =>
         PostcardSerializer.Default.TryDecode<TableCommand>(bytes, out var command, PostcardForm.Canonical).IsSuccess && command switch
         {
-            Batch batch => batch.Number.Session != 0 && batch.Proposals.Length <= TableLimits.BatchProposals
-                && Array.TrueForAll(batch.Proposals, static proposal => proposal.IsValid()),
+            Batch batch => batch.IsValid() && !batch.HasJobs(),
+            BatchWithJobs jobs => jobs.ToBatch().IsValid(),
+            Acknowledge acknowledge => acknowledge.Ack.Ids.Length <= OutboxBatch.MaxJobs,
             Copy copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Unlimited } && copy.Write.IsValid(),
             CopyExpiring copy => copy.Write is { Kind: WriteKind.Set, Lifetime: LifetimeKind.Until } && copy.Write.IsValid(),
             ExpireRows expire => expire.Rows.Length <= TableLimits.TransactionRows,
@@ -37,7 +41,22 @@ internal abstract partial record TableCommand
     /// <summary>
     /// Applies several independent transactions from one process. It also renews the lease that keeps that process's ephemeral rows alive.
     /// </summary>
-    internal sealed record Batch(CommandNumber Number, Proposal[] Proposals) : TableCommand;
+    internal sealed record Batch(CommandNumber Number, Proposal[] Proposals) : TableCommand
+    {
+        public bool IsValid() =>
+            Number.Session != 0 && Proposals.Length <= TableLimits.BatchProposals && Array.TrueForAll(Proposals, static proposal => proposal.IsValid());
+
+        public bool HasJobs() => Array.Exists(Proposals, static proposal => proposal.HasJobs());
+    }
+
+    /// <summary>A batch whose transactions may add jobs to the outbox. The separate tag shows that the batch needs feature level 3.</summary>
+    internal sealed record BatchWithJobs(CommandNumber Number, Proposal[] Proposals) : TableCommand
+    {
+        public Batch ToBatch() => new(Number, Proposals);
+    }
+
+    /// <summary>Deletes jobs from the outbox after their queue has accepted them. The command needs feature level 3.</summary>
+    internal sealed record Acknowledge(OutboxAck Ack) : TableCommand;
 
     /// <summary>Removes rows whose time to live has passed.</summary>
     internal sealed record Expire : TableCommand;

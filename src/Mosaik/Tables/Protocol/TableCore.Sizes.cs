@@ -10,7 +10,7 @@ internal sealed partial class TableCore
     // secondary index, and LookupOverhead is one dictionary entry.
     private const int RowOverhead = 104, IndexOverhead = 54, LookupOverhead = 96;
 
-    public long HeapBytes => _rows.Tree.Weight + ((long)Count * RowOverhead) + ((long)(_byExpiry.Count + _byOwner.Count) * IndexOverhead);
+    public long HeapBytes => Outbox.HeapBytes + _rows.Tree.Weight + ((long)Count * RowOverhead) + ((long)(_byExpiry.Count + _byOwner.Count) * IndexOverhead);
 
     public long TombstoneHeapBytes => _tombstoneBytes + ((long)_tombstonesByAge.Count * (RowOverhead + LookupOverhead));
 
@@ -24,9 +24,9 @@ internal sealed partial class TableCore
         var replaced = rows.Count == 0 ? null : new HashSet<TableItem>();
         foreach (var write in proposal.Writes)
         {
-            if (write.Kind == WriteKind.Set)
+            if (write.Kind is WriteKind.Set or WriteKind.Enqueue)
                 growth += write.SortKey.Length + write.Content.Length + RowOverhead;
-            if (replaced is not null && write.Kind != WriteKind.Touch && rows.Find(write.SortKey) is { } old && replaced.Add(old))
+            if (replaced is not null && write.Kind is WriteKind.Set or WriteKind.Remove && rows.Find(write.SortKey) is { } old && replaced.Add(old))
                 growth -= old.Size + RowOverhead;
         }
 

@@ -17,7 +17,7 @@ internal sealed partial class TableCore
     {
         var header = new SavedTable(
             Revision, _horizon, Time, (uint)(Count + _tombstones.Count), [.. _epochs], [.. _leases.Select(static lease => (lease.Key, lease.Value))]);
-        return Sessions.Save().Append(PostcardSerializer.Default.Encode(header))
+        return Sessions.Save().Append(PostcardSerializer.Default.Encode(header)).Concat(Outbox.Save())
             .Concat(ChunksOf(_rows.Tree.Freeze())).Concat(ChunksOf(_tombstonesByAge.Tree.Freeze()));
     }
 
@@ -33,6 +33,8 @@ internal sealed partial class TableCore
                 chunks.Dequeue();
             var header = PostcardSerializer.Default.Decode<SavedTable>(chunks.TryDequeue(out var first) ? first.Span : [], PostcardForm.Canonical);
             (Revision, _horizon, Time, _epochs) = (header.Revision, header.Horizon, header.Time, [.. header.Epochs]);
+            while (chunks.TryPeek(out var next) && next.Span is [TableOutbox.ChunkMarker, ..])
+                Outbox.Load(chunks.Dequeue().Span);
             foreach (var row in Enumerable.Range(0, chunks.Count)
                 .SelectMany(_ => PostcardSerializer.Default.Decode<SavedRows>(chunks.Dequeue().Span, PostcardForm.Canonical).Rows))
             {
@@ -60,7 +62,7 @@ internal sealed partial class TableCore
         foreach (var index in (RowIndex[])[_rows, _byExpiry, _byOwner, _suspended, _tombstonesByAge])
             index.Tree.Clear();
         _tombstones.Clear();
-        _tombstoneBytes = 0;
+        (_tombstoneBytes, Outbox) = (0, new());
     }
 
     // Not inlined, because the temporary list would otherwise stay in the caller's stack frame and keep all chunks alive.

@@ -28,6 +28,8 @@ internal sealed partial class TableCore(TableLimits limits)
 
     public SessionTable Sessions { get; } = new();
 
+    public TableOutbox Outbox { get; private set; } = new();
+
     /// <summary>Called for each rejected transaction, with the condition that failed.</summary>
     public Action<Proposal, ReadCondition>? Rejected { get; init; }
 
@@ -79,6 +81,12 @@ internal sealed partial class TableCore(TableLimits limits)
         {
             case TableCommand.Batch batch when Sessions.IsNew(batch.Number):
                 Apply(batch);
+                break;
+            case TableCommand.BatchWithJobs jobs when Sessions.IsNew(jobs.Number):
+                Apply(jobs.ToBatch());
+                break;
+            case TableCommand.Acknowledge acknowledge:
+                Outbox.Acknowledge(acknowledge.Ack);
                 break;
             case TableCommand.Expire:
                 Sweep(() => NextExpiry <= Time ? _byExpiry[0] : null, Expire);
@@ -143,6 +151,12 @@ internal sealed partial class TableCore(TableLimits limits)
         ulong? revision = null;
         foreach (var write in proposal.Writes)
         {
+            if (write.Kind == WriteKind.Enqueue)
+            {
+                Outbox.Add(write, Time);
+                continue;
+            }
+
             if (ResultOf(write, session, revision ?? (Revision + 1)) is not { } row)
                 continue;
             revision ??= NextRevision();

@@ -36,6 +36,14 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     public static bool CanBeSealed(CollectionReader source) => source.Shared.Options.Safety.Digest is not null;
 
     /// <summary>
+    /// Asks the source's leader for the seal, and returns the obstacle if one is known. A table has to forward its jobs first, because a
+    /// sealed table cannot delete jobs from its outbox.
+    /// </summary>
+    public async ValueTask<string?> RequestSealAsync() => source.Shared.Custom is { HasJobs: true }
+        ? "its outbox still has jobs; open their work queue in this release, and make sure that the queue has free space"
+        : await source.Shared.Group.RequestSealAsync().ConfigureAwait(false);
+
+    /// <summary>
     /// Detects a misspelled source name. If the source was never written, looks for a collection of the same kind and types that this node
     /// has not opened, which is probably the intended source. Returns a description of that collection, or null if there is none, as in a
     /// new installation.

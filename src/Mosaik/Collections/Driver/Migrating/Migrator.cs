@@ -142,7 +142,7 @@ internal sealed class Migrator : IAsyncDisposable
         if (Gate.IsOpen)
         {
             if (record is { IsFenced: true } && !isSealed && !AllowsSourceWrites && _target.Group.IsOnline)
-                await handles.Source.Shared.Group.RequestSealAsync().ConfigureAwait(false);
+                await _source.RequestSealAsync().ConfigureAwait(false);
             if (hasLateWrites is true && _readiness.Warning is null)
                 CollectionsLog.LateWrites(_logger, _target.StoreId, Source);
             _readiness.Warning = hasLateWrites is true ? LateWrites : null;
@@ -233,7 +233,7 @@ internal sealed class Migrator : IAsyncDisposable
             case MigrationStep.Seal:
                 if (handles.ReadRecord() is null)
                     DryRun(handles.Source); // test the conversion first, because sealing raises the feature level irreversibly
-                var obstacle = await handles.Source.Shared.Group.RequestSealAsync().ConfigureAwait(false);
+                var obstacle = await _source.RequestSealAsync().ConfigureAwait(false);
                 var sealing = $"its source {Source:N} has to be sealed first, {(obstacle is null ? "which needs a leader and a complete voter set" : $"but {obstacle}")}";
                 if (Gate.Reason != sealing)
                     CollectionsLog.MigrationWaits(_logger, _target.StoreId, sealing);

@@ -16,8 +16,11 @@ internal sealed class OutboxReceipts
         if ((Find(batch.Source)?.Token ?? 0) != batch.Expected)
             return;
         UInt128[] accepted = [.. batch.Jobs.TakeWhile(tryEnqueue).Select(static job => job.Id)];
+
+        // The token depends on the count, because a restored queue can receive the same batch again and accept more of its jobs.
+        var token = batch.Token ^ ((ulong)accepted.Length << 1);
         if (accepted.Length > 0)
-            Add(new OutboxReceipt(batch.Source, batch.Expected, batch.Token, accepted));
+            Add(new OutboxReceipt(batch.Source, batch.Expected, token, accepted));
     }
 
     /// <summary>Stores a receipt, and replaces the previous receipt of the same source.</summary>
@@ -35,7 +38,7 @@ internal sealed class OutboxReceipts
 /// <summary>Jobs that a forwarder has read from an outbox.</summary>
 /// <param name="Source">The random id of the outbox.</param>
 /// <param name="Expected">The token of the last batch that the outbox has deleted, or 0 before the first batch.</param>
-/// <param name="Token">The random id of this batch, which is never 0.</param>
+/// <param name="Token">A random odd number, from which the token of the receipt is derived.</param>
 /// <param name="Jobs">The jobs, oldest first.</param>
 internal sealed record OutboxBatch(UInt128 Source, ulong Expected, ulong Token, OutboxJob[] Jobs)
 {

@@ -1,0 +1,53 @@
+using System.Buffers.Binary;
+using Microsoft.EntityFrameworkCore;
+
+namespace Mosaik.EntityFrameworkCore.Driver;
+
+/// <summary>
+/// The two tables of an outbox. Their entities are property bags, because lazy-loading proxies and compiled models cannot use internal
+/// classes. Applications have these names in their migrations, so the names must not change.
+/// </summary>
+internal static class OutboxSchema
+{
+    public const string Position = nameof(Position), Id = nameof(Id), Queue = nameof(Queue), CreatedAt = nameof(CreatedAt), Job = nameof(Job);
+    public const string Source = nameof(Source), Token = nameof(Token);
+
+    private const string Rows = "MosaikOutbox", Cursors = "MosaikOutboxCursors";
+    private const int AddressLength = 100;
+
+    public static void Configure(ModelBuilder model)
+    {
+        var rows = model.SharedTypeEntity<Dictionary<string, object>>(Rows);
+        rows.IndexerProperty<long>(Position).ValueGeneratedOnAdd();
+        rows.IndexerProperty<Guid>(Id);
+        rows.IndexerProperty<string>(Queue).HasMaxLength(AddressLength).IsRequired();
+        rows.IndexerProperty<long>(CreatedAt);
+        rows.IndexerProperty<byte[]>(Job).IsRequired();
+        rows.HasKey(Position);
+        rows.HasIndex(Id).IsUnique();
+        rows.HasIndex(Queue, Position);
+
+        var cursors = model.SharedTypeEntity<Dictionary<string, object>>(Cursors);
+        cursors.IndexerProperty<string>(Queue).HasMaxLength(AddressLength);
+        cursors.IndexerProperty<Guid>(Source);
+        cursors.IndexerProperty<long>(Token);
+        cursors.HasKey(Queue);
+    }
+
+    /// <exception cref="InvalidOperationException">The context's model has no outbox.</exception>
+    public static DbSet<Dictionary<string, object>> GetRows(DbContext context) => context.Model.FindEntityType(Rows) is not null
+        ? context.Set<Dictionary<string, object>>(Rows)
+        : throw new InvalidOperationException(
+            $"The model of {context.GetType().Name} has no outbox. Call modelBuilder.AddMosaikOutbox() in OnModelCreating, and add a migration.");
+
+    public static DbSet<Dictionary<string, object>> GetCursors(DbContext context) => context.Set<Dictionary<string, object>>(Cursors);
+
+    public static Guid ToGuid(UInt128 id)
+    {
+        Span<byte> bytes = stackalloc byte[16];
+        BinaryPrimitives.WriteUInt128LittleEndian(bytes, id);
+        return new Guid(bytes);
+    }
+
+    public static UInt128 FromGuid(Guid id) => BinaryPrimitives.ReadUInt128LittleEndian(id.ToByteArray());
+}

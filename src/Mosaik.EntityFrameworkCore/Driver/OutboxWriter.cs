@@ -1,0 +1,67 @@
+using System.Data.Common;
+using System.Runtime.CompilerServices;
+using System.Transactions;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Driver.Outbox;
+using static Mosaik.EntityFrameworkCore.Driver.OutboxSchema;
+
+namespace Mosaik.EntityFrameworkCore.Driver;
+
+/// <summary>
+/// Adds outbox rows to contexts, and wakes the forwarder when a context has committed such rows. The forwarder's poll finds the rows of a
+/// transaction that is committed outside EF Core.
+/// </summary>
+internal sealed class OutboxWriter(Lazy<(SqlOutboxStore Store, OutboxForwarder Forwarder)> outbox) : ISaveChangesInterceptor, IDbTransactionInterceptor
+{
+    private readonly ConditionalWeakTable<DbContext, HashSet<string>> _queuesByContext = [];
+
+    public bool ForwardsTo(JobDriver queue) => outbox.Value.Store.Node == queue.Context;
+
+    public void Add(DbContext context, JobDriver queue, byte[] job)
+    {
+        var store = outbox.Value.Store;
+        if (!store.HasDatabase(context))
+        {
+            throw new InvalidOperationException(
+                $"Nothing would forward this job, because the outbox reads only the database that {store.Name} uses in a new service scope, and "
+                + "this context uses another database or schema. Register a separate context type and outbox for each database.");
+        }
+
+        var address = store.GetAddress(queue);
+        GetRows(context).Add(new(StringComparer.Ordinal) { [Id] = ToGuid(OutboxForwarder.CreateId(store.Node)), [Queue] = address, [CreatedAt] = queue.WallTime, [Job] = job });
+        _queuesByContext.GetOrCreateValue(context).Add(address);
+    }
+
+    public int SavedChanges(SaveChangesCompletedEventData eventData, int result)
+    {
+        if (eventData.Context is { Database.CurrentTransaction: null } context)
+            OnCommitted(context);
+        return result;
+    }
+
+    public ValueTask<int> SavedChangesAsync(SaveChangesCompletedEventData eventData, int result, CancellationToken cancellationToken = default) =>
+        new(SavedChanges(eventData, result));
+
+    public void TransactionCommitted(DbTransaction transaction, TransactionEndEventData eventData) => OnCommitted(eventData.Context);
+
+    public Task TransactionCommittedAsync(DbTransaction transaction, TransactionEndEventData eventData, CancellationToken cancellationToken = default)
+    {
+        OnCommitted(eventData.Context);
+        return Task.CompletedTask;
+    }
+
+    private void OnCommitted(DbContext? context)
+    {
+        if (context is null || !_queuesByContext.Remove(context, out var queues))
+            return;
+        foreach (var queue in queues)
+        {
+            if (Transaction.Current is { } ambient)
+                ambient.TransactionCompleted += (_, _) => outbox.Value.Forwarder.OnCommitted(queue);
+            else
+                outbox.Value.Forwarder.OnCommitted(queue);
+        }
+    }
+}

@@ -1,0 +1,132 @@
+using System.Data.Common;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Groups.Driver;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Driver.Outbox;
+using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Primitives;
+using static Mosaik.EntityFrameworkCore.Driver.OutboxSchema;
+
+namespace Mosaik.EntityFrameworkCore.Driver;
+
+/// <summary>Reads and deletes the rows of an outbox through the application's context, with a new service scope for each call.</summary>
+internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType, GroupsContext node) : IOutboxStore
+{
+    // The connection string keywords that select a database. Other keywords, such as the password, may differ between connections.
+    private static readonly string[] LocationKeywords = ["Host", "Server", "Port", "Data Source", "DataSource", "Filename", "Database", "Initial Catalog", "Search Path"];
+
+    private string? _location;
+
+    public GroupsContext Node => node;
+
+    public string Name => contextType.Name;
+
+    public bool SharesQuota => false;
+
+    public TimeSpan PollInterval => TimeSpan.FromSeconds(5);
+
+    // The address includes the network, so that two networks with one database do not take each other's jobs.
+    public string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId.Derive((UniqueId)node.NetworkId));
+
+    /// <summary>Whether a context is connected to the database that this store reads.</summary>
+    public bool HasDatabase(DbContext context)
+    {
+        var location = GetLocation(context);
+        if (location == _location)
+            return true;
+        using var scope = provider.CreateScope();
+        return location == (_location = GetLocation(Resolve(scope)));
+    }
+
+    /// <summary>Throws if the context cannot be resolved, or if its model has no outbox.</summary>
+    public async Task ValidateAsync() => _location = await UseAsync(static db => Task.FromResult(GetLocation(db))).ConfigureAwait(false);
+
+    public ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken) => UseAsync(db => GetRows(db)
+        .GroupBy(row => (string)row[Queue]).Select(rows => new { rows.Key, Oldest = rows.Min(row => (long)row[CreatedAt]) })
+        .ToDictionaryAsync(static queue => queue.Key, static queue => queue.Oldest, StringComparer.Ordinal, cancellationToken));
+
+    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) => UseAsync(async db =>
+    {
+        // Read the sizes first, so that the database does not send hundreds of large jobs of which only one fits into the batch.
+        var oldest = GetRows(db).Where(row => (string)row[Queue] == queue).OrderBy(row => (long)row[Position]);
+        var sizes = await oldest.Select(row => EF.Property<byte[]>(row, Job).Length).Take(maxRows).ToListAsync(cancellationToken).ConfigureAwait(false);
+        if (sizes.Count == 0)
+            return null;
+        var cursor = await FindCursorAsync(db, queue, cancellationToken).ConfigureAwait(false) ?? await AddCursorAsync(db, queue, cancellationToken).ConfigureAwait(false);
+
+        // Check the cursor again in the statement that reads the rows, because the database may have been restored in between. If another
+        // forwarder has moved the cursor, that forwarder continues.
+        var unchanged = SelectCursor(db, queue, cursor);
+        var rows = await oldest.Where(_ => unchanged.Any()).Take(OutboxPage.CountFitting(sizes))
+            .Select(row => new OutboxRow(FromGuid((Guid)row[Id]), (long)row[CreatedAt], (byte[])row[Job]))
+            .ToArrayAsync(cancellationToken).ConfigureAwait(false);
+        return rows.Length == 0 ? null : new OutboxPage(queue, cursor, rows);
+    });
+
+    public ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken) =>
+        UseAsync(db => db.Database.CreateExecutionStrategy().ExecuteAsync(token => AcknowledgeAsync(db, ack, token), cancellationToken));
+
+    private static async Task<bool> AcknowledgeAsync(DbContext db, OutboxAck ack, CancellationToken cancellationToken)
+    {
+        var transaction = await db.Database.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
+        await using (transaction.ConfigureAwait(false))
+        {
+            // Move the cursor before deleting, because the lock on the cursor's row keeps concurrent forwarders from deadlocking.
+            var moved = await SelectCursor(db, ack.Queue, ack.Expected)
+                .ExecuteUpdateAsync(set => set.SetProperty(row => EF.Property<long>(row, Token), (long)ack.Token), cancellationToken).ConfigureAwait(false);
+            if (moved == 0)
+                return false;
+            var ids = ack.Ids.Select(ToGuid).ToList();
+            var deleted = await GetRows(db).Where(row => ids.Contains((Guid)row[Id])).ExecuteDeleteAsync(cancellationToken).ConfigureAwait(false);
+            await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+            return ack.ShowsRestore(deleted);
+        }
+    }
+
+    private static IQueryable<Dictionary<string, object>> SelectCursor(DbContext db, string queue, OutboxCursor expected)
+    {
+        var (source, token) = (ToGuid(expected.Source), (long)expected.Token);
+        return GetCursors(db).Where(row => (string)row[Queue] == queue && (Guid)row[Source] == source && (long)row[Token] == token);
+    }
+
+    private static async Task<OutboxCursor?> FindCursorAsync(DbContext db, string queue, CancellationToken cancellationToken) =>
+        await GetCursors(db).AsNoTracking().SingleOrDefaultAsync(row => (string)row[Queue] == queue, cancellationToken).ConfigureAwait(false) is { } found
+            ? new OutboxCursor(FromGuid((Guid)found[Source]), (ulong)(long)found[Token])
+            : null;
+
+    // Only the values are compared, because a provider may replace a keyword with a synonym when it opens the connection.
+    private static string GetLocation(DbContext context)
+    {
+        var settings = new DbConnectionStringBuilder { ConnectionString = context.Database.GetDbConnection().ConnectionString };
+        var values = LocationKeywords.Where(settings.ContainsKey).Select(keyword => (string)settings[keyword]).Order(StringComparer.Ordinal);
+        return string.Join(';', values.Append(GetRows(context).EntityType.GetSchemaQualifiedTableName()));
+    }
+
+    private async Task<OutboxCursor> AddCursorAsync(DbContext db, string queue, CancellationToken cancellationToken)
+    {
+        var cursor = new OutboxCursor(OutboxForwarder.CreateId(node), 0);
+        GetCursors(db).Add(new(StringComparer.Ordinal) { [Queue] = queue, [Source] = ToGuid(cursor.Source), [Token] = 0L });
+        try
+        {
+            await db.SaveChangesAsync(cancellationToken).ConfigureAwait(false);
+            return cursor;
+        }
+        catch (DbUpdateException)
+        {
+            // Another forwarder may have added the cursor first.
+            if (await FindCursorAsync(db, queue, cancellationToken).ConfigureAwait(false) is { } added)
+                return added;
+            throw;
+        }
+    }
+
+    private DbContext Resolve(IServiceScope scope) => (DbContext)scope.ServiceProvider.GetRequiredService(contextType);
+
+    private async ValueTask<T> UseAsync<T>(Func<DbContext, Task<T>> use)
+    {
+        var scope = provider.CreateAsyncScope();
+        await using (scope.ConfigureAwait(false))
+            return await use(Resolve(scope)).ConfigureAwait(false);
+    }
+}

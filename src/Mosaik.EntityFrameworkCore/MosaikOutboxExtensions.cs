@@ -1,0 +1,62 @@
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Mosaik.EntityFrameworkCore.Driver;
+using Mosaik.Hosting;
+using Mosaik.Jobs;
+
+namespace Microsoft.EntityFrameworkCore;
+
+/// <summary>A transactional outbox that enqueues jobs together with the changes of a <see cref="DbContext"/>.</summary>
+public static class MosaikOutboxExtensions
+{
+    /// <summary>Forwards the jobs in a database's outbox to the work queues that this node has opened. Every replica may forward.</summary>
+    /// <typeparam name="TContext">
+    /// A context that is registered for dependency injection, and whose model includes <see cref="AddMosaikOutbox"/>.
+    /// </typeparam>
+    /// <param name="builder">The node.</param>
+    /// <returns>The builder.</returns>
+    public static MosaikBuilder AddOutbox<TContext>(this MosaikBuilder builder)
+        where TContext : DbContext
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        var node = builder.Registration;
+        if (builder.Services.Any(service => service.ServiceType == typeof(OutboxService<TContext>) && service.ServiceKey == node))
+            return builder;
+        builder.Services.AddKeyedSingleton(node, (provider, _) => new OutboxService<TContext>(provider, node));
+        builder.Services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<OutboxService<TContext>>(node));
+        builder.Services.AddSingleton<IDbContextOptionsConfiguration<TContext>>(provider => provider.GetRequiredKeyedService<OutboxService<TContext>>(node));
+        return builder;
+    }
+
+    /// <summary>Adds the tables <c>MosaikOutbox</c> and <c>MosaikOutboxCursors</c> to the model. Create them with a migration.</summary>
+    /// <param name="modelBuilder">The argument of <c>OnModelCreating</c>.</param>
+    /// <returns>The model builder.</returns>
+    public static ModelBuilder AddMosaikOutbox(this ModelBuilder modelBuilder)
+    {
+        ArgumentNullException.ThrowIfNull(modelBuilder);
+        OutboxSchema.Configure(modelBuilder);
+        return modelBuilder;
+    }
+
+    /// <summary>
+    /// Adds a job to the changes that the next <c>SaveChanges</c> call saves. The job is enqueued exactly once if the transaction commits,
+    /// and never otherwise. While the queue is unavailable or full, the database keeps the job.
+    /// </summary>
+    /// <typeparam name="T">The type of the job's payload.</typeparam>
+    /// <param name="context">The context.</param>
+    /// <param name="queue">The work queue.</param>
+    /// <param name="value">The payload, which is serialized immediately.</param>
+    /// <param name="options">The options of the job, or null for none. A delay starts at this call.</param>
+    /// <exception cref="InvalidOperationException">The queue's node does not forward the jobs of this context's database.</exception>
+    public static void Enqueue<T>(this DbContext context, WorkQueue<T> queue, T value, JobOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(context);
+        ArgumentNullException.ThrowIfNull(queue);
+        var writer = context.GetService<IDbContextOptions>().FindExtension<CoreOptionsExtension>()?.Interceptors?.OfType<OutboxWriter>()
+            .FirstOrDefault(candidate => candidate.ForwardsTo(queue.Driver)) ?? throw new InvalidOperationException(
+                $"Nothing would forward this job to the work queue \"{queue.Name}\". Call AddOutbox<{context.GetType().Name}>() on the queue's node, "
+                + "and create the context with the DbContextOptions from dependency injection.");
+        writer.Add(context, queue.Driver, queue.EncodeJob(value, options));
+    }
+}

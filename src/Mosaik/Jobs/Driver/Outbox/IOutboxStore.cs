@@ -1,0 +1,28 @@
+using Mosaik.Jobs.Protocol.Outbox;
+
+namespace Mosaik.Jobs.Driver.Outbox;
+
+/// <summary>The storage of an outbox: a table or a SQL database. Calls for different queues run concurrently.</summary>
+internal interface IOutboxStore
+{
+    /// <summary>Names the storage in messages, for example <c>the table orders</c>.</summary>
+    string Name { get; }
+
+    /// <summary>Whether the rows count against the same node quotas as the queues.</summary>
+    bool SharesQuota { get; }
+
+    /// <summary>How often a forwarder looks for rows that another process has left behind, and retries after a failure.</summary>
+    TimeSpan PollInterval { get; }
+
+    /// <summary>Returns the address under which the rows for a queue are stored.</summary>
+    string GetAddress(JobDriver queue);
+
+    /// <summary>Maps the address of each queue that has rows to the creation time of its oldest row.</summary>
+    ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken);
+
+    /// <summary>Reads the cursor and the oldest committed rows. Returns null if there are no rows, or if the cursor has moved meanwhile.</summary>
+    ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken);
+
+    /// <summary>Applies an acknowledgement, and returns whether it took effect and <see cref="OutboxAck.ShowsRestore"/>.</summary>
+    ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken);
+}

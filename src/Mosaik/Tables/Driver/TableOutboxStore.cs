@@ -1,0 +1,80 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Collections.Driver;
+using Mosaik.Groups;
+using Mosaik.Jobs;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Driver.Outbox;
+using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Services.Driver;
+using Mosaik.Tables.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Tables.Driver;
+
+/// <summary>Connects a table's outbox to a forwarder. The forwarder starts with the first job, so that other tables have no timer.</summary>
+internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance instance, ServiceRegistry services, ILogger logger) : IOutboxStore
+{
+    private static readonly CallOptions Idempotent = new() { Retry = RetryPolicy.Idempotent };
+
+    private readonly Lock _lock = new();
+    private OutboxForwarder? _forwarder;
+
+    public string Name => $"the table {instance.StoreId:N}";
+
+    public bool SharesQuota => true;
+
+    public TimeSpan PollInterval => TimeSpan.FromSeconds(1);
+
+    /// <summary>Completes when the forwarder has stopped, or immediately if no forwarder was started.</summary>
+    public Task Completion { get; private set; } = Task.CompletedTask;
+
+    public string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId);
+
+    public RowWrite CreateWrite<T>(WorkQueue<T> queue, T value, JobOptions? options)
+    {
+        if (queue.Driver.Context != services.Groups.Context)
+            throw new ArgumentException("The work queue must have been opened on the same node as the table.", nameof(queue));
+        options = OutboxOrigin.AddHeader(options, instance.Group.Definition.BaseId);
+        return TableOutbox.CreateWrite(GetAddress(queue.Driver), OutboxForwarder.CreateId(queue.Driver.Context), queue.EncodeJob(value, options));
+    }
+
+    public OutboxForwarder StartForwarder()
+    {
+        lock (_lock)
+        {
+            if (_forwarder is not null)
+                return _forwarder;
+            var forwarder = _forwarder = new OutboxForwarder(this, services, logger);
+            Completion = services.Groups.Context.Scheduler.Start(() => RunUntilClosedAsync(forwarder));
+            return forwarder;
+        }
+    }
+
+    public void OnCommitted(Proposal proposal)
+    {
+        foreach (var write in proposal.Writes.Where(static write => write.Kind == WriteKind.Enqueue))
+            StartForwarder().OnCommitted(TableOutbox.GetQueue(write));
+    }
+
+    // An offline replica may hold jobs of a discarded history, or jobs that were forwarded long ago. The status reports the outage anyway.
+    public ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken) =>
+        new(instance.Group.IsOnline ? driver.Read(static core => core.Outbox.ListOldest()) : []);
+
+    public ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken) =>
+        new(instance.Group.IsOnline ? driver.Read(core => core.Outbox.Read(queue, maxRows)) : null);
+
+    public async ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken)
+    {
+        await driver.Writer.Group.ExecuteAsync(new TableCommand.Acknowledge(ack).Encode(), Idempotent, cancellationToken).ConfigureAwait(false);
+        return driver.Read(core => core.Outbox.HasShownRestore(ack));
+    }
+
+    private async Task RunUntilClosedAsync(OutboxForwarder forwarder)
+    {
+        using var stop = new CancellationTokenSource();
+        var running = forwarder.RunAsync(stop.Token);
+        await instance.Group.Completion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the group reports its own failure
+        stop.Cancel();
+        await running.ConfigureAwait(false);
+    }
+}

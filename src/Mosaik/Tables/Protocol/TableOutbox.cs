@@ -1,0 +1,101 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Text;
+using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Postcard;
+using PolyType;
+
+namespace Mosaik.Tables.Protocol;
+
+/// <summary>The jobs that a table's transactions have committed, until their queues have accepted the jobs (docs/protocol/outbox.md).</summary>
+internal sealed class TableOutbox
+{
+    public const int FeatureLevel = 3;
+    public const int IdBytes = 16;
+
+    /// <summary>The first byte of the outbox's snapshot chunks. A chunk of rows starts with its row count, which is never 0.</summary>
+    public const byte ChunkMarker = 0;
+
+    // The estimated heap size of a row's objects and its list node.
+    private const int RowOverhead = 128;
+
+    private readonly SortedDictionary<string, (OutboxCursor Cursor, ImmutableList<OutboxRow> Rows)> _queues = new(StringComparer.Ordinal);
+
+    // The cursor at which the last restore was detected, for each queue. It only causes a warning, and is not part of the replicated state.
+    private readonly Dictionary<string, OutboxCursor> _restoredAt = new(StringComparer.Ordinal);
+
+    public long HeapBytes { get; private set; }
+
+    public bool IsEmpty => HeapBytes == 0;
+
+    public static RowWrite CreateWrite(string queue, UInt128 id, byte[] job)
+    {
+        var content = new byte[IdBytes + job.Length];
+        BinaryPrimitives.WriteUInt128LittleEndian(content, id);
+        job.CopyTo(content, IdBytes);
+        return new RowWrite(WriteKind.Enqueue, Encoding.UTF8.GetBytes(queue), content);
+    }
+
+    public static string GetQueue(RowWrite write) => Encoding.UTF8.GetString(write.SortKey);
+
+    public void Add(RowWrite write, long time)
+    {
+        // The state machine has no random numbers, so the id of the first row for a queue also serves as the id of the source.
+        var id = BinaryPrimitives.ReadUInt128LittleEndian(write.Content);
+        Append(GetQueue(write), new OutboxCursor(id, 0), [new OutboxRow(id, time, write.Content[IdBytes..])]);
+    }
+
+    public Dictionary<string, long> ListOldest() => _queues.Where(static entry => !entry.Value.Rows.IsEmpty)
+        .ToDictionary(static entry => entry.Key, static entry => entry.Value.Rows[0].CreatedAt, StringComparer.Ordinal);
+
+    public bool HasShownRestore(OutboxAck ack) => _restoredAt.TryGetValue(ack.Queue, out var cursor) && cursor == ack.Expected;
+
+    public OutboxPage? Read(string queue, int maxRows) =>
+        _queues.TryGetValue(queue, out var state) && !state.Rows.IsEmpty ? new(queue, state.Cursor, [.. state.Rows.Take(maxRows)]) : null;
+
+    public void Acknowledge(OutboxAck ack)
+    {
+        if (!_queues.TryGetValue(ack.Queue, out var state) || state.Cursor != ack.Expected)
+            return;
+
+        // The acknowledged rows are the oldest rows unless the table was restored, so the search normally ends early.
+        var ids = ack.Ids.ToHashSet();
+        var deleted = state.Rows.Where(row => ids.Contains(row.Id)).Take(ids.Count).ToList();
+        _queues[ack.Queue] = (state.Cursor with { Token = ack.Token }, state.Rows.RemoveRange(deleted));
+        HeapBytes -= deleted.Sum(CountBytes);
+        if (ack.ShowsRestore(deleted.Count))
+            _restoredAt[ack.Queue] = ack.Expected;
+    }
+
+    /// <summary>Takes a snapshot without copying any rows. A table that has never had a job has no chunks.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Save() => _queues.ToArray().SelectMany(static entry => CreateChunks(entry.Key, entry.Value.Cursor, entry.Value.Rows));
+
+    public void Load(ReadOnlySpan<byte> chunk)
+    {
+        var page = PostcardSerializer.Default.Decode<SavedOutbox>(chunk, PostcardForm.Canonical).Page;
+        Append(page.Queue, page.Cursor, page.Rows);
+    }
+
+    private static long CountBytes(OutboxRow row) => RowOverhead + row.Job.Length;
+
+    private static IEnumerable<ReadOnlyMemory<byte>> CreateChunks(string queue, OutboxCursor cursor, ImmutableList<OutboxRow> rows)
+    {
+        do
+        {
+            var count = OutboxPage.CountFitting(rows.Select(static row => row.Job.Length));
+            yield return PostcardSerializer.Default.Encode(new SavedOutbox(ChunkMarker, new OutboxPage(queue, cursor, [.. rows.Take(count)])));
+            rows = rows.RemoveRange(0, count);
+        }
+        while (!rows.IsEmpty);
+    }
+
+    private void Append(string queue, OutboxCursor initial, OutboxRow[] rows)
+    {
+        _queues[queue] = _queues.TryGetValue(queue, out var state) ? (state.Cursor, state.Rows.AddRange(rows)) : (initial, [.. rows]);
+        HeapBytes += rows.Sum(CountBytes);
+    }
+}
+
+/// <summary>A snapshot chunk with the cursor of a queue and some of the queue's rows.</summary>
+[GenerateShape]
+internal sealed partial record SavedOutbox(byte Marker, OutboxPage Page);

@@ -1,0 +1,160 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Mosaik.EndToEnd.Outbox;
+using Mosaik.Hosting.Tests;
+using Mosaik.Jobs;
+using Mosaik.Testing;
+
+namespace Mosaik.Integrations.Tests.Outbox;
+
+/// <summary>The outbox for EF Core. SQLite completes every call synchronously, so the tests run in virtual time.</summary>
+public sealed class SqlOutboxTests : IDisposable
+{
+    private readonly SimulatedWorld _world = new();
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("mosaik-outbox");
+    private readonly CapturedLog _log = new();
+    private readonly List<int> _handled = [];
+    private Func<Step, Task> _onStep = static _ => Task.CompletedTask;
+    private Network _node = null!; // set by Run
+    private WorkQueue<int> _mails = null!; // set by Run
+
+    public void Dispose()
+    {
+        _world.Dispose();
+        _log.Dispose();
+        _folder.Delete(recursive: true);
+    }
+
+    [Fact]
+    public void Committed_jobs_arrive_in_order_without_waiting_for_a_poll() => Run(async db =>
+    {
+        await SaveAsync(db, [.. Enumerable.Range(1, 300)]);
+        Assert.Equal(300, _handled.Count);
+        db.Database.BeginTransaction();
+        await SaveAsync(db, -1);
+        db.Database.RollbackTransaction();
+        db.Database.BeginTransaction();
+        await SaveAsync(db, 301);
+        db.Database.CommitTransaction();
+        await WaitAsync(0.5);
+        Assert.Equal(Enumerable.Range(1, 301), _handled);
+        Assert.Empty(_log.Warnings);
+    });
+
+    [Fact]
+    public void A_forwarder_that_fails_after_any_step_neither_loses_nor_repeats_a_job() => Run(async db =>
+    {
+        foreach (var fatal in Enum.GetValues<Step>())
+        {
+            _onStep = step => step == fatal ? throw new IOException("secret") : Task.CompletedTask;
+            await SaveAsync(db, (int)fatal);
+            await WaitAsync(40);
+            if (fatal != Step.Committed)
+                Assert.EndsWith("IOException; log event 9150 has the details.", Assert.Single(GetFindings()), StringComparison.Ordinal);
+            _onStep = static _ => Task.CompletedTask;
+            await WaitAsync(10);
+            Assert.Empty(GetFindings());
+        }
+
+        Assert.Equal([0, 1, 2, 3], _handled);
+        Assert.Equal(4, _log.Warnings.Count);
+    });
+
+    [Theory]
+    [InlineData(1), InlineData(3)]
+    public void A_restored_database_delivers_its_new_jobs(int discarded) => Run(async db =>
+    {
+        await SaveAsync(db, 0);
+        File.Copy(GetPath("shop"), GetPath("backup"));
+        for (var i = 1; i <= discarded; i++)
+            await SaveAsync(db, i);
+        File.Copy(GetPath("backup"), GetPath("shop"), overwrite: true);
+        await SaveAsync(db, discarded + 1);
+        Assert.Equal(Enumerable.Range(0, discarded + 2), _handled);
+        Assert.Contains("different histories", Assert.Single(_log.Warnings), StringComparison.Ordinal);
+    });
+
+    [Fact]
+    public void A_damaged_row_and_a_missing_table_are_reported() => Run(async db =>
+    {
+        db.Database.BeginTransaction();
+        await SaveAsync(db, 1, 2, 3);
+        db.Database.ExecuteSqlRaw("update MosaikOutbox set Job = x'ff' where Position = 2");
+        db.Database.CommitTransaction();
+        await WaitAsync(40);
+        Assert.Contains("overdue jobs for the work queue mails@", Assert.Single(GetFindings()), StringComparison.Ordinal);
+        db.Database.ExecuteSqlRaw("delete from MosaikOutbox where Position = 2");
+        await WaitAsync(10);
+        Assert.Equal([1, 3], _handled);
+        db.Database.ExecuteSqlRaw("drop table MosaikOutbox");
+        await WaitAsync(40);
+        Assert.Contains("ShopContext cannot be read", Assert.Single(GetFindings()), StringComparison.Ordinal);
+    });
+
+    [Fact]
+    public void A_job_that_nothing_would_forward_is_refused() => Run(async db =>
+    {
+        using var unregistered = new ShopContext(new DbContextOptionsBuilder<ShopContext>().UseSqlite(db.Database.GetConnectionString()).Options);
+        Assert.Contains("AddOutbox<ShopContext>", Assert.Throws<InvalidOperationException>(() => unregistered.Enqueue(_mails, 1)).Message, StringComparison.Ordinal);
+        var foreign = (await _world.StartAsync("other", new() { Replicas = 1 })).Jobs.WorkQueue<int>("mails");
+        Assert.Throws<InvalidOperationException>(() => db.Enqueue(foreign, 1));
+        db.Database.SetConnectionString($"Filename={GetPath("shop")};Default Timeout=5");
+        db.Enqueue(_mails, 1);
+        db.Database.SetConnectionString($"Data Source={GetPath("tenant")}");
+        Assert.Contains("another database", Assert.Throws<InvalidOperationException>(() => db.Enqueue(_mails, 1)).Message, StringComparison.Ordinal);
+    });
+
+    [Fact]
+    public async Task A_host_does_not_start_if_the_model_has_no_outbox()
+    {
+        using var host = Hosts.Build(static services =>
+            services.AddDbContext<DbContext>(static options => options.UseSqlite()).AddMosaik("shop", Hosts.FastShutdown).AddOutbox<DbContext>());
+        Assert.Contains("AddMosaikOutbox()", (await Assert.ThrowsAsync<InvalidOperationException>(() => host.StartAsync())).Message, StringComparison.Ordinal);
+    }
+
+    private void Run(Func<ShopContext, Task> test) => _world.Run(async () =>
+    {
+        _node = await _world.StartAsync("shop", new() { Replicas = 1 });
+        _mails = _node.Jobs.WorkQueue<int>("mails");
+        _ = _mails.ProcessAsync(HandleAsync, new() { Concurrency = 1 });
+        await _mails.When.Online();
+
+        // Only the outbox's hosted service is started, because the simulation provides the node.
+        IServiceCollection services = new ServiceCollection();
+        services.AddMosaik("shop").AddOutbox<ShopContext>().AddOutbox<ShopContext>();
+        var outbox = services.Last(static service => service.ServiceType == typeof(IHostedService));
+        services.AddSingleton(_node).AddLogging(logging => logging.AddProvider(_log).AddFilter("Microsoft", LogLevel.None)).AddDbContext<ShopContext>(options =>
+            options.UseSqlite($"Data Source={GetPath("shop")};Pooling=false").AddInterceptors(new StepInterceptor(step => _onStep(step))));
+        await using var provider = services.BuildServiceProvider(validateScopes: true);
+        using var scope = provider.CreateScope();
+        var db = scope.ServiceProvider.GetRequiredService<ShopContext>();
+        db.Database.EnsureCreated();
+        await ((IHostedLifecycleService)outbox.ImplementationFactory!(provider)).StartedAsync(default); // AddOutbox registers a factory
+        await WaitAsync(0.1);
+        await test(db);
+    }, TimeSpan.FromMinutes(10));
+
+    private Task HandleAsync(Job<int> job, CancellationToken stop)
+    {
+        _handled.Add(job.Value);
+        return Task.CompletedTask;
+    }
+
+    private async Task SaveAsync(ShopContext db, params int[] ids)
+    {
+        foreach (var id in ids)
+            db.Enqueue(_mails, id);
+        await db.SaveChangesAsync();
+        db.ChangeTracker.Clear();
+        await WaitAsync(0.5);
+    }
+
+    private IEnumerable<string> GetFindings() =>
+        _node.Local.Findings.Read().Where(static finding => finding.Code == "outbox-stuck").Select(static finding => $"{finding.Summary} {finding.Cause}");
+
+    private string GetPath(string database) => Path.Combine(_folder.FullName, database);
+
+    private Task WaitAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
+}

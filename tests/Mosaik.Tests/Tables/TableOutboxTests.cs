@@ -1,0 +1,131 @@
+using Mosaik.Collections;
+using Mosaik.Groups;
+using Mosaik.Jobs;
+using Mosaik.Jobs.Protocol.Outbox;
+using Mosaik.Tables.Protocol;
+using Mosaik.Testing;
+
+namespace Mosaik.Tests.Tables;
+
+/// <summary>Jobs in table transactions, on complete nodes in virtual time.</summary>
+public sealed class TableOutboxTests : IDisposable
+{
+    private readonly SimulatedWorld _world = new();
+    private readonly List<string> _handled = [];
+
+    public void Dispose() => _world.Dispose();
+
+    [Fact]
+    public void Only_committed_attempts_enqueue_and_activate_the_feature_level() => Run(async (node, orders) =>
+    {
+        var mails = Process(node.Jobs.WorkQueue<string>("mails"));
+        await orders.SetAsync(0, 0);
+        await Assert.ThrowsAsync<IOException>(async () => await orders.TransactAsync(t =>
+        {
+            t.Enqueue(mails, "never");
+            throw new IOException();
+        }));
+        Assert.True(orders.Shared.Group.When.Status.Current.Core.ActiveLevel <= 1);
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => orders.TransactAsync(t =>
+        {
+            Assert.True(t.TryGetValue(0, out var count));
+            t.Enqueue(mails, $"{count}");
+            t.Set(0, count + t.Range(int.MinValue, int.MaxValue).Count);
+        }).AsTask()));
+        await WaitAsync(0.5);
+        Assert.Equal(["0", "1", "2", "3"], _handled);
+        Assert.True(orders.Shared.Group.When.Status.Current.Core.ActiveLevel == 3);
+        var foreign = (await _world.StartAsync("other", new() { Replicas = 1 })).Jobs.WorkQueue<string>("mails");
+        await Assert.ThrowsAsync<ArgumentException>(async () => await orders.TransactAsync(t => t.Enqueue(foreign, "")));
+    });
+
+    [Fact]
+    public void A_full_queue_is_reported_and_delays_only_its_own_jobs() => Run(async (node, orders) =>
+    {
+        var (small, other) = (node.Jobs.WorkQueue<string>("small", new() { MaxBytes = 1024 }), Process(node.Jobs.WorkQueue<string>("other")));
+        await Assert.ThrowsAsync<Mosaik.Primitives.DatumTooLargeException>(async () => await orders.TransactAsync(t => t.Enqueue(small, new string('x', 1024))));
+        for (var i = 0; i < 6; i++)
+            await orders.TransactAsync(t => t.Enqueue(small, $"{i}", new() { Delay = TimeSpan.FromSeconds(35) }));
+        await orders.TransactAsync(t => t.Enqueue(other, "other"));
+        await orders.ClearAsync();
+        await WaitAsync(40);
+        Assert.Contains("The queue is full", Assert.Single(GetCauses(node)), StringComparison.Ordinal);
+        Process(small);
+        await WaitAsync(5);
+        Assert.Equal(["other", "0", "1", "2", "3", "4", "5"], _handled);
+        Assert.Empty(GetCauses(node));
+    });
+
+    [Fact]
+    public void An_outbox_that_has_filled_the_memory_quota_still_drains() => Run(async (node, orders) =>
+    {
+        var (closed, committed) = (node.Jobs.WorkQueue<string>("mails"), 0);
+        await closed.DisposeAsync();
+        await Assert.ThrowsAsync<QuotaExceededException>(async () =>
+        {
+            for (; committed < 100; committed++)
+                await orders.TransactAsync(t => t.Enqueue(closed, new string('x', 300_000)));
+        });
+        Process(node.Jobs.WorkQueue<string>("mails"));
+        await WaitAsync(60);
+        Assert.Equal(Math.Max(1, committed), _handled.Count);
+    });
+
+    [Fact]
+    public void A_migration_waits_until_the_jobs_of_its_source_have_reached_their_own_queue() => Run(async (node, orders) =>
+    {
+        var closed = node.Jobs.WorkQueue<string>("mails");
+        await closed.DisposeAsync();
+        await orders.SetAsync(1, 1);
+        await orders.TransactAsync(t => t.Enqueue(closed, "kept"));
+        var impostor = node.Jobs.WorkQueue<string>("mails", new() { Format = Mosaik.Primitives.DatumFormat.Postcard });
+        var copy = node.Collections.Set<int>("copy", new() { Migration = TableMigration.From<int, int, int>("orders", static row => [row.Key]) });
+        await orders.DisposeAsync();
+        await WaitAsync(40);
+        Assert.False(copy.When.Online().IsMet);
+        Assert.Contains("has not opened the queue", Assert.Single(GetCauses(node)), StringComparison.Ordinal);
+        await impostor.DisposeAsync();
+        Process(node.Jobs.WorkQueue<string>("mails"));
+        await copy.When.Online();
+        await WaitAsync(5);
+        Assert.Equal(["kept"], _handled);
+    });
+
+    [Fact]
+    public void The_stored_formats_keep_their_meaning()
+    {
+        var table = new TableCore(TableLimits.Default);
+        var batch = new TableCommand.BatchWithJobs(table.Sessions.CreateCommandNumber(7, 1), [new([], [TableOutbox.CreateWrite("q", 5, [42])])]);
+        var ack = new TableCommand.Acknowledge(new OutboxAck("q", new(5, 0), [5], 9, FollowsCursor: true));
+        Assert.Null(TableCommand.Decode(batch.ToBatch().Encode())); // an older version could not apply the job
+        Assert.Equal(("08070100010001030171" + "11050000000000000000000000000000002A" + "000000", "00017105000105" + "02012A"), Apply(batch));
+        Assert.Equal(("090171050001050901", "000171050900"), Apply(ack));
+
+        (string, string) Apply(TableCommand command)
+        {
+            table.Apply(command.Encode(), term: 1, time: 1);
+            return (Convert.ToHexString(command.Encode()), Convert.ToHexString(table.Outbox.Save().Single().Span));
+        }
+    }
+
+    private static IEnumerable<string> GetCauses(Network node) =>
+        node.Local.Findings.Read().Where(static finding => finding.Code == "outbox-stuck").Select(static finding => finding.Cause);
+
+    private void Run(Func<Network, Table<int, int>, Task> test) => _world.Run(async () =>
+    {
+        var node = await _world.StartAsync("shop", new() { Replicas = 1, MemoryQuota = "4MiB" });
+        await test(node, node.Collections.Table<int, int>("orders"));
+    }, TimeSpan.FromMinutes(5));
+
+    private WorkQueue<string> Process(WorkQueue<string> queue)
+    {
+        _ = queue.ProcessAsync((job, _) =>
+        {
+            _handled.Add(job.Value);
+            return Task.CompletedTask;
+        }, new() { Concurrency = 1 });
+        return queue;
+    }
+
+    private Task WaitAsync(double seconds) => _world.DelayAsync(TimeSpan.FromSeconds(seconds));
+}
