@@ -18,6 +18,7 @@ public static class PeerList
         ["nats"] = VersionOf(typeof(NATS.Client.Core.NatsConnection)),
         ["redis"] = VersionOf(typeof(StackExchange.Redis.ConnectionMultiplexer)),
         ["netmq"] = VersionOf(typeof(NetMQ.NetMQSocket)),
+        ["hangfire"] = VersionOf(typeof(Hangfire.JobStorage)),
         ["dotnext"] = VersionOf(typeof(DotNext.Net.Cluster.Consensus.Raft.RaftCluster)),
         ["etcd"] = "client " + VersionOf(typeof(dotnet_etcd.EtcdClient)),
     };
@@ -33,6 +34,7 @@ public static class PeerList
         "ssl-echo-clients" => new SslEchoClients(),
         "rabbitmq-client" => new RabbitClient(),
         "jetstream-client" => new JetStreamClient(),
+        "hangfire-client" => new HangfireClient(),
         "nats-consumers" => new NatsConsumers(),
         "nats-producers" => new NatsProducers(),
         "redis-consumers" => new RedisConsumers(),

@@ -17,6 +17,9 @@ public static class Brokers
     /// <summary>The JetStream servers of <c>bench/queue-peers.sh</c>.</summary>
     public static IReadOnlyList<int> JetStreamPorts { get; } = [7151, 7152, 7153];
 
+    /// <summary>The connection string of the server that <c>eng/lib/with-postgres</c> has started, or null.</summary>
+    public static string? Postgres => Environment.GetEnvironmentVariable("MOSAIK_POSTGRES");
+
     /// <summary>The client ports of the three etcd members.</summary>
     public static IReadOnlyList<int> EtcdPorts { get; } = [7101, 7102, 7103];
 
@@ -35,6 +38,7 @@ public static class Brokers
         "nats" => IsOpen(NatsPort) ? null : "nats-server is not running (bench/peers.sh start nats)",
         "rabbitmq" => RabbitPorts.All(IsOpen) ? null : "RabbitMQ is not running (bench/queue-peers.sh)",
         "jetstream" => JetStreamPorts.All(IsOpen) ? null : "JetStream is not running (bench/queue-peers.sh)",
+        "hangfire" => Postgres is not null ? null : "PostgreSQL is not running (eng/lib/with-postgres)",
         "redis" => IsOpen(RedisPort) ? null : "redis-server is not running (bench/peers.sh start redis)",
         "etcd" => EtcdPorts.All(IsOpen) ? null : "etcd is not running (bench/peers.sh start etcd)",
         "etcd-disk" => EtcdDiskPorts.All(IsOpen) ? null : "etcd is not running on the disk (bench/peers.sh start etcd-disk)",

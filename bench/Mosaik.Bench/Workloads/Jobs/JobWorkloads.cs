@@ -13,8 +13,8 @@ internal static class JobWorkloads
         new("J1", "a work queue on three disks: completed jobs", "rate", ["inflight=128,size=256"], 2, [Placement.Free])
         {
             Ours = static variant => new ClusterSide("mosaik", QueueMember.Role, variant, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true, HasLongWarmUp = true },
-            Peers = static variant => [() => Broker("rabbitmq", variant), () => Broker("jetstream", variant)],
-            Targets = static (_, peer) => new Target(peer == "rabbitmq" ? 3 : 1, null),
+            Peers = static variant => [() => Broker("rabbitmq", variant), () => Broker("jetstream", variant), () => Broker("hangfire", variant)],
+            Targets = static (_, peer) => new Target(peer switch { "hangfire" => 10, "rabbitmq" => 3, _ => 1 }, null),
         },
         new("J2", "the memory of each of a million waiting jobs, without its content", "memory", ["plain", "keys", "ids"], 1, [Placement.Free])
         {
