@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Help;
+using Mosaik.Cli.Backups;
 using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Collections;
 using Mosaik.Cli.Commands;
@@ -104,6 +105,7 @@ internal static class Program
             UiCommand.Create(),
             GroupCommands.Create(),
             ClusterCommands.Create(),
+            BackupCommands.Create(),
             JobsCommand.Create(),
             DhtCommand.Create(),
             BenchStreamsCommand.Create(),

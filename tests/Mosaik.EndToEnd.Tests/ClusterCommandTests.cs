@@ -9,10 +9,13 @@ namespace Mosaik.EndToEnd.Tests;
 [Slow]
 public sealed class ClusterCommandTests : IAsyncDisposable
 {
+    private const string BackupKey = "the backup key of this test, long enough";
+
     private static readonly CollectionOptions LongTimeout = new() { WriteTimeout = BusyMachine.Timeout };
 
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("mosaik-cluster-");
     private readonly List<Network> _nodes = [];
+    private string? _backup;
 
     private string[] ConnectArguments => ["--network", "e2e-cluster", "--listen", "127.0.0.1:0", "--peer", _nodes[0].Local.Address.ToString()];
 
@@ -90,6 +93,52 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         Assert.Equal(new ToolCall(0, """{"key":"blue","value":1}""" + "\n", "exported 1 item"), await ToolCall.RunAsync("group", "export", "stock", "-", "--data", data));
     }
 
+    [Fact]
+    public async Task A_mistake_is_undone_from_the_backup_and_a_reader_in_another_service_follows()
+    {
+        var directory = Path.Combine(_root.FullName, "backup");
+        var url = _backup = new Uri(directory).AbsoluteUri;
+        var (orders, cards) = await StartReplicaAsync("a");
+        await StartReplicaAsync("b");
+        await StartReplicaAsync("c");
+        _backup = null;
+        var other = await StartAsync("other", 3, hasDisk: false, [_nodes[0].Local.Address.ToString()]);
+        var reader = other.Collections.Table<string, int>("orders", LongTimeout with { Role = GroupRole.Learner });
+        var mail = other.Jobs.WorkQueue<int>("mail", new() { Role = GroupRole.Learner, WriteTimeout = BusyMachine.Timeout });
+        await orders.SetAsync("x", 1);
+        await cards.SetAsync(7, "k", new Card("Ann"));
+        await mail.EnqueueAsync(1);
+        await UntilBackedUpAsync();
+        var time = $"{DateTimeOffset.UtcNow:O}";
+        await RunAsync(2, "either the name of a group or --all", "backup", "restore", "--to", time);
+        await RunAsync(2, "time zone", "backup", "restore", "orders", "--to", "2026-12-27T10:00");
+        await RunAsync(1, "nothing was changed", "backup", "restore", "--all", "--yes", "--to", time);
+        await reader.SetAsync("x", 0);
+        await cards.ClearAsync();
+
+        await RunAsync(0, "restored 3 groups", "backup", "restore", "--all", "--yes", "--to", time, "--collection-secret", "s", "--group-key", "g");
+
+        Assert.Equal((1, 1), (reader.Find("x")?.Value, cards.Count));
+        await mail.EnqueueAsync(2);
+        await UntilBackedUpAsync();
+        await InspectAsync(0, "\"group\":\"orders\"", "list", url, "--backup-key", BackupKey, "--json");
+        await InspectAsync(0, "is intact", "verify", url, "--backup-key", BackupKey);
+        await InspectAsync(1, "BackupKey", "verify", url);
+        await InspectAsync(1, "holds no backup", "list", url + "-mistyped");
+        await InspectAsync(2, "region and endpoint", "list", "s3://bucket?unknown=1");
+        await File.WriteAllTextAsync(Directory.GetFiles(Path.Combine(directory, "data"), "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal).Last(), "damage");
+        await InspectAsync(1, "is damaged", "verify", url, "--backup-key", BackupKey);
+
+        Task UntilBackedUpAsync() => UntilAsync(() =>
+            _nodes.Sum(static node => node.Groups.Context.Backup?.GetStatus(node.Groups.Drivers).Groups.Count(static group => group.Lag == TimeSpan.Zero)) == 4);
+
+        static async Task InspectAsync(int exitCode, string text, params string[] words)
+        {
+            var call = await ToolCall.RunAsync(["backup", .. words]);
+            Assert.True(call.ExitCode == exitCode && (call.Output + call.Errors).Contains(text, StringComparison.Ordinal), call.ToString());
+        }
+    }
+
     private static async Task UntilAsync(Func<bool> condition)
     {
         using var limit = new CancellationTokenSource(BusyMachine.Timeout);
@@ -104,6 +153,8 @@ public sealed class ClusterCommandTests : IAsyncDisposable
             Name = name,
             Replicas = replicas,
             Peers = peers,
+            Backup = _backup,
+            BackupKey = _backup is null ? null : BackupKey,
             DataDirectory = hasDisk ? Path.Combine(_root.FullName, name) : null,
             BindAddresses = [new IPEndPoint(IPAddress.Loopback, 0)],
         }));

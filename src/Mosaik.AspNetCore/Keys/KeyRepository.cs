@@ -222,6 +222,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
 
         var map = network.Collections.Map<string, string>(name, options with { Format = options.Format ?? DatumFormat.Postcard, AllowsEarlyReads = true });
+        map.Shared.Group.ExcludeFromRollback(); // data outside the cluster may be protected with the newest key
         _timeout = options.WriteTimeout;
         _watching = TaskScheduler.Default.StartApplicationCode(() => WatchAsync(map));
         return map;

@@ -32,9 +32,9 @@ internal static class ClusterCommands
         ClusterRecoverCommand.Create(), ClusterResolveCommand.Create(),
     };
 
-    public static Command Create(string name, string description, Func<ClusterSession, CancellationToken, Task<int>> run)
+    public static Command Create(string name, string description, Func<ClusterSession, CancellationToken, Task<int>> run, Argument<string?>? group = null)
     {
-        var command = new Command(name, description) { Group, NodeOptions.Network, Yes, Wait };
+        var command = new Command(name, description) { group ?? Group, NodeOptions.Network, Yes, Wait };
         CollectionCommands.Secret.AddTo(command);
         Key.AddTo(command);
         NodeOptions.AddTo(command, hasDataOption: false);
@@ -51,13 +51,13 @@ internal static class ClusterCommands
     }
 
     /// <summary>Prints a table, or with <c>--json</c> one object per row.</summary>
-    public static void Print(Node node, string[] columns, List<string[]> rows)
+    public static void Print(ParseResult parsed, string[] columns, List<string[]> rows)
     {
         var table = new TextTable([.. columns.Select(static column => (column.ToUpperInvariant(), 0))]);
         rows.ForEach(table.Add);
         var json = rows.Select(row => $"{{{string.Join(',', columns.Zip(row, static (name, cell) => $"\"{name}\":{JsonText.Quote(cell)}"))}}}");
-        foreach (var line in node.Json ? json : table.Lines(int.MaxValue, rows.Count))
-            node.Parsed.InvocationConfiguration.Output.WriteLine(line);
+        foreach (var line in parsed.GetValue(NodeOptions.Json) ? json : table.Lines(int.MaxValue, rows.Count))
+            parsed.InvocationConfiguration.Output.WriteLine(line);
     }
 
     /// <summary>Prints the risks and asks the operator to confirm, unless <c>--yes</c> was passed. Throws if the operator declines.</summary>

@@ -17,7 +17,7 @@ internal static class ClusterRecoverCommand
     {
         var node = session.Node;
         var recoveries = await PlanAsync(session, cancellation);
-        ClusterCommands.Print(node, ["group", "id", "survivor", "disk", "last", "committed", "action"], recoveries.ConvertAll(recovery => RowOf(session, recovery)));
+        ClusterCommands.Print(node.Parsed, ["group", "id", "survivor", "disk", "last", "committed", "action"], recoveries.ConvertAll(recovery => RowOf(session, recovery)));
         var (chosen, lost) = (recoveries.FindAll(static recovery => recovery.Blocker is null), recoveries.Count(static recovery => recovery.Plan.Verdict != RecoveryVerdict.HasQuorum));
         if (chosen.Count == 0)
             throw new ToolException($"{(lost == 0 ? "every group has a reachable quorum" : "no group can be recovered")}, so nothing was changed");

@@ -39,7 +39,7 @@ internal static class ClusterResolveCommand
         }
 
         ClusterCommands.Print(
-            node, ["group", "id", "side", "history", "created", "last", "state", "nodes", "action"],
+            node.Parsed, ["group", "id", "side", "history", "created", "last", "state", "nodes", "action"],
             [.. conflicts.SelectMany(conflict => conflict.Plan.Sides.Select(side => RowOf(session, conflict, side)))]);
         if (choice is null)
         {

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.RegularExpressions;
+using Mosaik.Cli.Backups;
 using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Collections;
 using Mosaik.Hosting.Settings;
@@ -47,7 +48,7 @@ internal static partial class OptionVariables
     [
         .. ((SecretOption[])[
             NodeOptions.Secret, NodeOptions.Key, NodeOptions.PreviousKey, NodeOptions.RelayToken, RelayCommand.Token, CollectionCommands.Secret,
-            ClusterCommands.Key,
+            ClusterCommands.Key, BackupCommands.Key, BackupCommands.PreviousKey,
         ]).SelectMany(static secret => ForSecret(secret.Variable, secret)),
     ];
 

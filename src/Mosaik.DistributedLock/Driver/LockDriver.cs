@@ -22,7 +22,9 @@ internal sealed class LockDriver : SessionDriver<LockCommand, int>, IAsyncDispos
     {
         (Lease, Logger) = (lease, logger);
         _session = new LockSessionCore(network.Random.NextUInt64(), lease);
-        Start(network.Groups.Join(key, new Machine(this), options));
+        var group = network.Groups.Join(key, new Machine(this), options);
+        group.ExcludeFromRollback();
+        Start(group);
     }
 
     public TimeSpan Lease { get; }

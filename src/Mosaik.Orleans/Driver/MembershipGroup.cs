@@ -41,6 +41,7 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
             GroupKey.FromName(name),
             static () => new MembershipMachine(), // a factory lets a client start over if the silos bootstrap a new table
             group with { Name = "orleans", RepeatableCalls = true, MaxCommandBytes = MaxCommandBytes });
+        _group.ExcludeFromRollback();
     }
 
     public string ClusterId { get; }

@@ -57,7 +57,14 @@ public partial class Group<TCommand, TQuery, TResult>
     }
 
     /// <inheritdoc cref="Backups.Driver.GroupBackup.IsIncomplete"/>
-    internal void DeferBackupWhile(Func<bool> isIncomplete) => _driver.Backup?.IsIncomplete = isIncomplete;
+    internal void DeferBackupWhile(Func<bool> isIncomplete)
+    {
+        _driver.Backup?.IsIncomplete = isIncomplete;
+        _driver.Backup?.Rollback.IsMigrationTarget = true;
+    }
+
+    /// <summary>Keeps the group's current state when an operator restores the running cluster to an earlier time.</summary>
+    internal void ExcludeFromRollback() => _driver.Backup?.Rollback.IsExcluded = true;
 
     /// <inheritdoc cref="Mosaik.Groups.Driver.Calls.SealHolders.AddHolders"/>
     internal void AddSealHolders(int delta)

@@ -1,6 +1,9 @@
+using Mosaik.Groups.Backups.Driver;
+using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
@@ -26,6 +29,26 @@ internal sealed partial class GroupDriver
     /// <inheritdoc cref="HistoryGate.KeepLocalHistory"/>
     public Task<string?> KeepHistoryAsync(IReadOnlyCollection<UniqueId> historiesToDiscard) =>
         RunOperatorCommandAsync(gate => gate.KeepLocalHistory(historiesToDiscard, _context.Random, WallTime, _context.Now, _batches.Current));
+
+    /// <summary>Restores the group that this node leads to a point in its backup. Returns null on success, or the reason for a refusal.</summary>
+    public async Task<string?> RollBackAsync(GroupRollback rollback, RestorePoint point, UniqueId expectedHistory, CancellationToken cancellationToken)
+    {
+        Completion<string?>? result = null;
+        var refusal = await RunOperatorCommandAsync(gate =>
+        {
+            if (gate.Claim.Id != expectedHistory || _core.Role != RaftRole.Leader)
+                return "its leader or its history has changed in the meantime; try again";
+            if (gate.Conflict is not null)
+                return "its history conflicts with another one, which must be resolved first";
+
+            // This member is about to lose its data, which the group tolerates only if no other voter has failed.
+            if (!_core.Voters.All(gate.HasClaim))
+                return "not all of its voters are connected";
+            result = rollback.Start(point, gate, _core, _batches.Current);
+            return null;
+        }).ConfigureAwait(false);
+        return result is null ? refusal : await result.WaitAsync(cancellationToken).ConfigureAwait(false);
+    }
 
     private async Task<string?> RunOperatorCommandAsync(Func<HistoryGate, string?> command)
     {

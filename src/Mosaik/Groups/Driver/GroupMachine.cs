@@ -129,6 +129,9 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <inheritdoc/>
     public IRenumberable? Renumberable => Machine as IRenumberable;
 
+    /// <inheritdoc/>
+    public bool CanReset => _factory is not null || Machine is IResettable;
+
     public Type MachineType => Machine.GetType();
 
     /// <summary>Distinguishes state machines of the same type.</summary>

@@ -132,6 +132,12 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// </summary>
     public void Advance(RaftCore core, BondManager bonds)
     {
+        if (Backup?.Rollback is { IsActive: true } rollback && Restoring is null && Gate is { Yield: null })
+        {
+            rollback.BeginDownload((Conflict ?? _fault)?.Reason ?? (core.LogPosition.Index.IsZero ? null : "the node has rejoined the group; try again"));
+            UpdateSuspension(bonds);
+        }
+
         if (Restoring is not null)
             return;
         context.Layouts?.Advance(core, bonds);
@@ -195,11 +201,13 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
         _reported = gate.Conflict;
         if (gate.Yield is not { } yield || ReferenceEquals(yield, _yield))
             return;
+        (MustRestart, _yield, _mustSetAside) = (true, yield, true);
+        if (yield.Peer == context.LocalId)
+            return;
         if (yield.HasWrites)
             HistoriesLog.Replaced(context.Logger, context.GroupId, yield.Peer, yield.History);
         else
             HistoriesLog.Joins(context.Logger, context.GroupId, yield.Peer);
-        (MustRestart, _yield, _mustSetAside) = (true, yield, true);
         Fail(Replaced); // delay the rejoin, so that the other members discard the old history first
     }
 

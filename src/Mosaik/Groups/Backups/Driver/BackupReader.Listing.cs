@@ -82,7 +82,7 @@ internal sealed partial class BackupReader
             ranges.Add((start, end.Value));
     }
 
-    private async Task ReadAllAsync(RestorePoint point, CancellationToken cancellationToken)
+    public async Task ReadAllAsync(RestorePoint point, CancellationToken cancellationToken)
     {
         await ReadPiecesAsync(point, cancellationToken).CountAsync(cancellationToken).ConfigureAwait(false);
         await ReadEntriesAsync(point, cancellationToken).CountAsync(cancellationToken).ConfigureAwait(false);

@@ -25,6 +25,7 @@ internal sealed class GroupBackup : IAsyncDisposable
         _tasks = new TaskSet(context.Scheduler);
         _audit = node.Destination is { } destination ? new BackupAudit(this, destination) : null;
         Restore = new GroupRestore(this, new RestorePlanner(this));
+        Rollback = new GroupRollback(this);
     }
 
     public NodeBackup Node { get; }
@@ -34,6 +35,8 @@ internal sealed class GroupBackup : IAsyncDisposable
     public CoreParts Parts { get; }
 
     public GroupRestore Restore { get; }
+
+    public GroupRollback Rollback { get; }
 
     /// <summary>Canceled when the group has stopped on this node.</summary>
     public CancellationToken Stopped { get; }

@@ -71,13 +71,21 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
         var state = new RestoredState(parts.Machine, parts.Sync?.State, voters, parts.Settings.MaxLevel);
         Suspension = Loading;
         context.Layouts?.AddBackupLayout(point.Snapshot?.Manifest.Layout);
-        group.Start(() => LoadAsync(new BackupReader(reader.Client with { KeepsTrying = LogAndRetry }), point, state));
+        var keepsTrying = !group.Rollback.CanAbandon;
+        group.Start(() => LoadAsync(new BackupReader(reader.Client with { KeepsTrying = keepsTrying ? LogAndRetry : null }), point, state));
     }
 
     /// <summary>Starts the new history when the point has been loaded. Runs in each step.</summary>
     /// <exception cref="BackupException">The point cannot be restored. The exception stops the group.</exception>
     public void Advance(HistoryGate gate, RaftEffects effects)
     {
+        if (_failure is not null && group.Rollback.CanAbandon)
+        {
+            group.Rollback.Abandon(_failure.SourceException);
+            (_failure, Suspension) = (null, null);
+            gate.Discard(group.Context.Now, effects);
+        }
+
         if (_failure is not null)
         {
             group.Parts.Machine.TryReset(); // local reads must not see a partial restore
@@ -88,7 +96,7 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
             return;
         var context = group.Context;
         var history = point.CreateHistory(state.LastTerm, UniqueId.Random(context.Random), context.TimeProvider.GetUtcNow());
-        gate.StartRestored(history, state.Applied, state.Log, state.Recovery, context.Now, effects);
+        gate.StartRestored(group.Rollback.Complete(history), state.Applied, state.Log, state.Recovery, context.Now, effects);
         (_loaded, Suspension) = (null, null);
         BackupLog.Restored(context.Logger, context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
     }
@@ -141,7 +149,8 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
 
     private async Task RunOnLoopAsync(Action action)
     {
-        var hasSucceeded = await group.Context.Loop.InvokeAsync(() =>
+        ExceptionDispatchInfo? failure = null;
+        var hasRun = await group.Context.Loop.InvokeAsync(() =>
         {
             try
             {
@@ -149,12 +158,13 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
             }
             catch (Exception error)
             {
-                _failure = ExceptionDispatchInfo.Capture(error);
+                failure = ExceptionDispatchInfo.Capture(error);
             }
 
-            return _failure is null;
+            return true;
         }).ConfigureAwait(false);
-        if (!hasSucceeded)
+        failure?.Throw();
+        if (!hasRun)
             throw new OperationCanceledException();
     }
 

@@ -25,7 +25,7 @@ internal sealed record BackupLocation(Uri Url, DateTimeOffset? Time)
     public static DateTimeOffset ParseTime(string text) => DateTimeOffset.TryParseExact(
         text.Replace("Z", "+00:00", StringComparison.Ordinal), TimeFormats, CultureInfo.InvariantCulture, DateTimeStyles.None, out var time)
         ? time
-        : throw new FormatException("the text after @ must be a time with its time zone, such as 2026-12-27T10:00Z");
+        : throw new FormatException("the time must have a date and a time zone, such as 2026-12-27T10:00Z");
 
     public static string FormatTime(long unixMilliseconds) =>
         DateTimeOffset.FromUnixTimeMilliseconds(unixMilliseconds).ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);

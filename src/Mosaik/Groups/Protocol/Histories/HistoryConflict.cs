@@ -12,7 +12,7 @@ namespace Mosaik.Groups.Protocol.Histories;
 internal sealed record HistoryConflict(UniqueId OtherHistoryId, PeerId? Peer, bool IsFenced);
 
 /// <summary>The decision that the local member must discard its history and adopt a peer's history.</summary>
-/// <param name="Peer">A member of the winning history.</param>
+/// <param name="Peer">A member of the winning history, or the local node if it discards its copy to load a backup.</param>
 /// <param name="History">The id of the discarded history, or <see cref="GroupHistory.NoId"/> if it has no id.</param>
 /// <param name="HasWrites">Whether the discarded history has writes.</param>
 /// <param name="AwaitsData">

@@ -163,6 +163,13 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return null;
     }
 
+    /// <summary>Gives up this member's copy on its own initiative. The driver then restarts the member without data.</summary>
+    public void Discard(TimeSpan now, RaftEffects effects)
+    {
+        Yield = new HistoryYield(self.PeerId, Claim.Id, _hasWrites, AwaitsData: true);
+        Reevaluate(now, effects);
+    }
+
     /// <summary>Makes this empty member the first voter of a history that was restored from a backup (<see cref="RaftCore.StartRestored"/>).</summary>
     public void StartRestored(GroupHistory history, LogCursor applied, IEnumerable<LogEntry> entries, ConfigEntry recovery, TimeSpan now, RaftEffects effects)
     {
@@ -251,7 +258,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
     private HistoryYield YieldTo(Peer winner) => new(winner.Member.PeerId, Claim.Id, _hasWrites, AwaitsData: winner.Claim?.HasWrites != false);
 
-    private bool HasClaim(GroupMember voter) =>
+    /// <summary>Whether a voter is this member, or is connected and supports history ids.</summary>
+    public bool HasClaim(GroupMember voter) =>
         voter == self || (_peers.TryGetValue(voter.PeerId, out var peer) && peer.Member == voter && peer is { Claim: not null, IsHidden: false });
 
     private bool TryUpdateClaim()

@@ -15,6 +15,9 @@ internal interface IRaftMachine
     /// <summary>The state machine's optional interface for skipping numbers after a restore, or null if it is not implemented.</summary>
     IRenumberable? Renumberable => null;
 
+    /// <summary>Whether the state machine supports <see cref="TryReset"/>.</summary>
+    bool CanReset => false;
+
     /// <summary>This node's leadership preference. The core reads it whenever it arms the election timer or answers a vote request.</summary>
     LeadershipPreference Preference { get; }
 

@@ -76,15 +76,33 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
         }
     }
 
+    /// <summary>Asks a leader to verify the restore point for a time. <c>Plan</c> is null if the group cannot be restored.</summary>
+    public async Task<(ClusterReply.RestorePlan? Plan, string? Refusal)> PlanRestoreAsync(MemberReport leader, DateTimeOffset time, CancellationToken cancellationToken)
+    {
+        ClusterReply.RestorePlan? plan = null;
+        var refusal = await SendAsync(leader.Node, ClusterOperation.PlanRestore, leader, [], Accept, cancellationToken, time).ConfigureAwait(false);
+        return (refusal is null ? plan : null, refusal);
+
+        bool Accept(ClusterReply reply) => plan is null && (reply is ClusterReply.Progress || (plan = reply as ClusterReply.RestorePlan) is not null);
+    }
+
+    /// <summary>Asks a leader to restore its group to a time, and waits until the leader has loaded the backup.</summary>
+    public Task<string?> RestoreAsync(MemberReport leader, DateTimeOffset time, CancellationToken cancellationToken) =>
+        SendAsync(leader.Node, ClusterOperation.Restore, leader, [], static reply => reply is ClusterReply.Progress, cancellationToken, time);
+
     private async Task<string?> SendAsync(
-        EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> accept, CancellationToken cancellationToken)
+        EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> accept,
+        CancellationToken cancellationToken, DateTimeOffset time = default)
     {
         var link = await Deadline.RunAsync(
             node.Links.TimeProvider, ConnectTimeout, "Connecting", peer.Id,
             token => node.OpenLinkAsync(WireProtocol.Cluster, peer, node.Termination, token), cancellationToken).ConfigureAwait(false);
         await using var closing = link.ConfigureAwait(false);
         var proof = member is not null && keyOf(member) is { } key ? BondProof.Of(key, BondSecrets.Export(link, member.Group), node.Id) : default;
-        var request = new ClusterRequest(node.NetworkId, operation, member?.Group ?? default, member?.HistoryId ?? default, proof, historiesToDiscard);
+        var request = new ClusterRequest(node.NetworkId, operation, member?.Group ?? default, member?.HistoryId ?? default, proof, historiesToDiscard)
+        {
+            Time = Math.Max(0, time.ToUnixTimeMilliseconds()),
+        };
         await link.SendRawAsync(request.Encode(), cancellationToken).ConfigureAwait(false);
         while (true)
         {

@@ -108,6 +108,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
         {
             ClusterOperation.Recover => ([], await group.RecoverAsync().ConfigureAwait(false)),
             ClusterOperation.Keep => ([], await group.KeepHistoryAsync(request.HistoriesToDiscard).ConfigureAwait(false)),
+            ClusterOperation.PlanRestore or ClusterOperation.Restore => await RestoreRequests.HandleAsync(link, request, group).ConfigureAwait(false),
             ClusterOperation.Export when !group.Status.Current.Committed.IsZero && (group.Options.Service as ServiceInstance)?.Export() is { } state =>
                 (Export(group.Context, state), null),
             ClusterOperation.Export => ([], "this node has no copy of such a collection or work queue"),

@@ -14,6 +14,7 @@ internal static class MemberReports
         var (context, status) = (group.Context, group.Status.Current.Core);
         var flags = If(status.Voters.Count > 0, MemberReportFlags.HasData)
             | If(status.Leader is not null, MemberReportFlags.HasLeader)
+            | If(status.IsLeader, MemberReportFlags.IsLeader)
             | If(status.CanVote, MemberReportFlags.CanVote)
             | If(group.Disk is not null, MemberReportFlags.IsStored)
             | If(status.Conflict is { IsFenced: true }, MemberReportFlags.IsFenced)

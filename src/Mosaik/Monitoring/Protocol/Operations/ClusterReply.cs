@@ -28,6 +28,8 @@ internal abstract record ClusterReply
             2 => new Content(reader.ReadText(MaxText), reader.ReadString(2 * GroupLayouts.MaxBytes), (int)reader.ReadUInt32(int.MaxValue)),
             3 => new Batch(reader.ReadList(MaxItems, static (ref r) =>
                 new ExportedItem(r.ReadList(MaxParts, static (ref part) => part.ReadBytes().ToArray()), r.ReadNumber(MaxTime)))),
+            4 => new RestorePlan(reader.ReadNumber(MaxTime), reader.ReadText(MaxText) is [_, ..] exclusion ? exclusion : null),
+            5 => new Progress(),
             _ => null,
         };
         return reader.IsValid() ? reply : null;
@@ -114,6 +116,26 @@ internal abstract record ClusterReply
             writer.WriteString(Layout);
             writer.WriteUInt32((uint)Count);
         }
+    }
+
+    /// <summary>
+    /// What a restore would do. <c>Time</c> is the restore point in Unix milliseconds, or 0 if the group would become empty. If
+    /// <c>Exclusion</c> is set, it says why the group keeps its state.
+    /// </summary>
+    internal sealed record RestorePlan(long Time, string? Exclusion) : ClusterReply
+    {
+        protected override void Write(ref PostcardWriter writer)
+        {
+            writer.WriteByte(4);
+            writer.WriteUInt64((ulong)Time);
+            WriteText(ref writer, Exclusion ?? "", MaxText);
+        }
+    }
+
+    /// <summary>Reports that the node is still working on a restore request.</summary>
+    internal sealed record Progress : ClusterReply
+    {
+        protected override void Write(ref PostcardWriter writer) => writer.WriteByte(5);
     }
 
     /// <summary>A batch of exported items.</summary>

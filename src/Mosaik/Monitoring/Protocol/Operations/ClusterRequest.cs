@@ -1,3 +1,4 @@
+using Mosaik.Groups.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
@@ -21,6 +22,11 @@ internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operat
 {
     public const int MaxBytes = 4096;
 
+    /// <summary>The time to restore, in Unix milliseconds. Only the two restore operations have this field.</summary>
+    public long Time { get; init; }
+
+    private bool HasTime => Operation is ClusterOperation.PlanRestore or ClusterOperation.Restore;
+
     /// <summary>Reads a request, or returns null if it is malformed. Trailing bytes are reserved for later releases.</summary>
     public static ClusterRequest? Decode(ReadOnlySpan<byte> bytes)
     {
@@ -28,6 +34,8 @@ internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operat
         var request = new ClusterRequest(
             (NetworkId)reader.ReadId(), (ClusterOperation)reader.ReadByte(), (GroupId)reader.ReadId(), reader.ReadId(), reader.ReadId(),
             reader.ReadList(GroupHistory.MaxSuperseded, static (ref r) => r.ReadId(), UniqueId.Length));
+        if (request.HasTime)
+            request = request with { Time = (long)reader.ReadUInt64(AgreedClock.MaxTimestamp) };
         return reader.IsValid() ? request : null;
     }
 
@@ -40,6 +48,8 @@ internal sealed record ClusterRequest(NetworkId Network, ClusterOperation Operat
         writer.WriteCount(HistoriesToDiscard.Count);
         foreach (var history in HistoriesToDiscard)
             writer.WriteRaw(history.ToByteArray());
+        if (HasTime)
+            writer.WriteUInt64((ulong)Time);
         return writer.Finish();
     }
 }
@@ -57,4 +67,10 @@ internal enum ClusterOperation : byte
 
     /// <summary>Returns the node's local copy of a collection or work queue.</summary>
     Export,
+
+    /// <summary>Asks a leader to find and verify the restore point for a time, without changing the group.</summary>
+    PlanRestore,
+
+    /// <summary>Asks a leader to restore the group to a time.</summary>
+    Restore,
 }

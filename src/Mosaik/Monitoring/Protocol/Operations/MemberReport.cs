@@ -82,4 +82,7 @@ internal enum MemberReportFlags
 
     /// <summary>The group admits only nodes that present a ticket (a credential such as a JWT).</summary>
     NeedsTicket = 64,
+
+    /// <summary>The member leads the group. Releases without continuous backup never set this flag.</summary>
+    IsLeader = 128,
 }

@@ -1,0 +1,83 @@
+using System.Runtime.CompilerServices;
+using Azure;
+using Azure.Identity;
+using Azure.Storage.Blobs;
+using Azure.Storage.Blobs.Models;
+using Mosaik.Groups.Backups.Driver;
+
+namespace Mosaik.Backup.Azure;
+
+/// <summary>Stores a backup in Azure Blob Storage. The main package loads this class by name for <c>azure://</c> URLs.</summary>
+internal sealed class AzureBackupStore : BackupStore
+{
+    private const string Form = "azure://ACCOUNT/CONTAINER/PATH", ConnectionVariable = "AZURE_STORAGE_CONNECTION_STRING";
+
+    private readonly BlobContainerClient _container;
+    private readonly string _prefix;
+
+    public AzureBackupStore(Uri url)
+    {
+        var parts = new CloudStoreUrl(url, Form, "endpoint");
+        if (parts.Prefix.Split('/', 2) is not [var container, var prefix] || url.Host.Contains('.', StringComparison.Ordinal))
+            throw new FormatException($"The URL must have the form {Form}, where ACCOUNT is the name of the storage account.");
+        (_container, _prefix) = (CreateClient(url.Host, parts.Endpoint).GetBlobContainerClient(container), prefix);
+    }
+
+    public override async Task<bool> TryCreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken)
+    {
+        using var stream = ObjectContent.OpenStream(content);
+        try
+        {
+            await GetBlob(name).UploadAsync(stream, overwrite: false, cancellationToken).ConfigureAwait(false);
+            return true;
+        }
+        catch (RequestFailedException error) when (error.ErrorCode is "BlobAlreadyExists" or "ConditionNotMet")
+        {
+            return false;
+        }
+    }
+
+    public override async Task<byte[]?> ReadAsync(string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            using var blob = (await GetBlob(name).DownloadStreamingAsync(cancellationToken: cancellationToken).ConfigureAwait(false)).Value;
+            return await ObjectContent.ReadAsync(blob.Content, blob.Details.ContentLength, cancellationToken).ConfigureAwait(false);
+        }
+        catch (RequestFailedException error) when (error.ErrorCode == "BlobNotFound")
+        {
+            return null;
+        }
+    }
+
+    public override async IAsyncEnumerable<StoredObject> ListAsync(string prefix, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        var blobs = _container.GetBlobsAsync(BlobTraits.Metadata, BlobStates.None, _prefix + prefix, cancellationToken);
+        await foreach (var page in blobs.AsPages(pageSizeHint: 1000).ConfigureAwait(false))
+        {
+            // An account with a hierarchical namespace also lists its folders.
+            foreach (var blob in page.Values.Where(static blob => !blob.Metadata.ContainsKey("hdi_isfolder")))
+                yield return new StoredObject(blob.Name[_prefix.Length..], blob.Properties.ContentLength ?? 0);
+        }
+    }
+
+    public override Task DeleteAsync(string name, CancellationToken cancellationToken) => GetBlob(name).DeleteIfExistsAsync(cancellationToken: cancellationToken);
+
+    public override void Dispose()
+    {
+        // The SDK's clients share one connection pool, and own no resources.
+    }
+
+    private static BlobServiceClient CreateClient(string account, Uri? endpoint)
+    {
+        // The caller retries with its own backoff, and one span per upload would flood the application's traces.
+        var options = new BlobClientOptions { Retry = { MaxRetries = 0 }, Diagnostics = { IsDistributedTracingEnabled = false } };
+
+        // The application may use the variable for another account, which must not receive the backup.
+        return Environment.GetEnvironmentVariable(ConnectionVariable) is [_, ..] text && new BlobServiceClient(text, options) is var client && client.AccountName == account
+            ? client
+            : new BlobServiceClient(endpoint ?? new Uri($"https://{account}.blob.core.windows.net"), new DefaultAzureCredential(), options);
+    }
+
+    private BlobClient GetBlob(string name) => _container.GetBlobClient(_prefix + name);
+}

@@ -1,0 +1,79 @@
+using System.CommandLine;
+using Mosaik.Cli.Cluster;
+using Mosaik.Cli.Commands;
+using Mosaik.Cli.Groups;
+using Mosaik.Groups.Backups.Driver;
+using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Monitoring.Protocol.Analysis;
+using Mosaik.Primitives;
+using Mosaik.Quic;
+
+namespace Mosaik.Cli.Backups;
+
+/// <summary><c>mosaik backup list</c> and <c>verify</c>, which read a continuous backup without a running cluster.</summary>
+internal static class BackupCommands
+{
+    private static readonly Argument<string> Url = GroupCommands.NonEmptyArgument("URL", "The value of Mosaik:Backup, such as file:///backups/shop or s3://bucket/shop.");
+    public static readonly SecretOption Key = new("--backup-key", "MOSAIK_BACKUP_KEY", SettingText.Read, "The value of Mosaik:BackupKey. Default: none.");
+
+    public static readonly SecretOption PreviousKey = new(
+        "--previous-backup-key", "MOSAIK_PREVIOUS_BACKUP_KEY", SettingText.Read, "The value of Mosaik:PreviousBackupKey. Default: none.");
+
+    public static Command Create() => new("backup", "Inspects a continuous backup, and restores a running cluster to a point in time.")
+    {
+        Create("list", "Lists the periods to which each group can be restored.", readsData: false),
+        Create("verify", "Downloads and checks the whole backup. Exits with 1 if an object is missing or damaged.", readsData: true),
+        BackupRestoreCommand.Create(),
+    };
+
+    public static string FormatTime(DateTimeOffset time) => BackupLocation.FormatTime(time.ToUnixTimeMilliseconds());
+
+    private static Command Create(string name, string description, bool readsData)
+    {
+        var command = new Command(name, description) { Url, NodeOptions.Json };
+        Key.AddTo(command);
+        PreviousKey.AddTo(command);
+        command.SetAction((parsed, cancellation) => GroupCommands.RunAsync("the backup was read", () => RunAsync(parsed, readsData, cancellation)));
+        return command;
+    }
+
+    private static async Task RunAsync(ParseResult parsed, bool readsData, CancellationToken cancellation)
+    {
+        var groups = await ReadAsync(parsed, readsData, cancellation);
+        if (groups.Count == 0)
+            throw new ToolException("the URL holds no backup; check the path, and check that the cluster has written data");
+        ClusterCommands.Print(parsed, ["group", "type", "from", "to", "bytes"], [.. groups.SelectMany(CreateRows)]);
+        var errors = parsed.InvocationConfiguration.Error;
+        foreach (var line in groups.SelectMany(static group => group.Problems.Select(problem => $"{group.Name}: {problem.Message}")))
+            await errors.WriteLineAsync(UntrustedText.SanitizeLine(line));
+        if (groups.Count(static group => group.Problems.Count > 0) is > 0 and var damaged)
+            throw new ToolException($"the backup of {Phrases.Count(damaged, "group")} cannot be read completely");
+        if (readsData)
+            await errors.WriteLineAsync($"the backup of {Phrases.Count(groups.Count, "group")} is intact");
+    }
+
+    private static async Task<List<BackedUpGroup>> ReadAsync(ParseResult parsed, bool readsData, CancellationToken cancellation)
+    {
+        try
+        {
+            var location = BackupLocation.Parse(parsed.GetRequiredValue(Url));
+            if (location.Time is not null)
+                throw new UsageException("the URL must not have a time");
+            using var client = BackupClient.Open(location, Key.ValueOf(parsed), PreviousKey.ValueOf(parsed));
+            var reader = new BackupReader(client);
+            return await (readsData ? reader.VerifyAsync(cancellation) : reader.ListAsync(cancellation));
+        }
+        catch (FormatException error)
+        {
+            throw new UsageException(error.Message);
+        }
+        catch (BackupException error) when (error.InnerException is { } cause)
+        {
+            throw new ToolException($"{error.Message}: {cause.Message.Split('\n')[0].Trim()}");
+        }
+    }
+
+    private static IEnumerable<string[]> CreateRows(BackedUpGroup group) =>
+        group.Ranges.Select(static range => (From: FormatTime(range.From), To: FormatTime(range.To))).DefaultIfEmpty((From: "-", To: "-"))
+            .Select(range => (string[])[UntrustedText.SanitizeLine(group.Name), GroupCommands.ForDisplay(group.Label), range.From, range.To, $"{group.Bytes}"]);
+}

@@ -1,0 +1,39 @@
+namespace Mosaik.Groups.Backups.Driver;
+
+/// <summary>The parts that the URLs of all cloud stores share. Errors never quote the URL, because a mistaken URL may contain a secret.</summary>
+internal sealed class CloudStoreUrl
+{
+    private readonly Dictionary<string, string> _options = new(StringComparer.Ordinal);
+
+    /// <param name="url">The URL.</param>
+    /// <param name="form">The expected form, for error messages.</param>
+    /// <param name="options">The names that the query may contain.</param>
+    /// <exception cref="FormatException">The URL does not have the expected form.</exception>
+    public CloudStoreUrl(Uri url, string form, params string[] options)
+    {
+        if (url.Host.Length == 0 || !url.IsDefaultPort || url.UserInfo.Length > 0 || url.Fragment.Length > 0)
+            throw new FormatException($"The URL must have the form {form}, without credentials or a port.");
+        foreach (var option in url.Query.TrimStart('?').Split('&', StringSplitOptions.RemoveEmptyEntries))
+        {
+            if (option.Split('=', 2) is not [var name, [_, ..] value] || !options.Contains(name) || !_options.TryAdd(name, Uri.UnescapeDataString(value)))
+                throw new FormatException($"The query of the URL may only set {string.Join(" and ", options)}, and must not repeat an option.");
+        }
+
+        if (GetOption("endpoint") is { } text)
+        {
+            Endpoint = Uri.TryCreate(text, UriKind.Absolute, out var endpoint) && endpoint.Scheme is "http" or "https"
+                ? endpoint
+                : throw new FormatException("The option endpoint must start with https:// or http://.");
+        }
+
+        Prefix = Uri.UnescapeDataString(url.AbsolutePath).Trim('/') is [_, ..] path ? path + "/" : "";
+    }
+
+    /// <summary>The path with a trailing slash and no leading slash, or an empty string.</summary>
+    public string Prefix { get; }
+
+    /// <summary>The address of the service, or null for the provider's public cloud.</summary>
+    public Uri? Endpoint { get; }
+
+    public string? GetOption(string name) => _options.GetValueOrDefault(name);
+}

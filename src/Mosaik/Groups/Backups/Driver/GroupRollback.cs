@@ -1,0 +1,116 @@
+using Microsoft.Extensions.Logging;
+using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Groups.Protocol.Histories;
+using Mosaik.Groups.Protocol.Raft;
+using Mosaik.Primitives;
+using Mosaik.Waiting;
+
+namespace Mosaik.Groups.Backups.Driver;
+
+/// <summary>
+/// Returns a running group to a point in its backup (docs/protocol/cluster.md#point-in-time-restore). The leader discards its own copy and
+/// loads the point, while the other voters keep serving. The restored history then replaces the history of the other members. Methods
+/// that are not asynchronous run on the group's event loop.
+/// </summary>
+internal sealed partial class GroupRollback(GroupBackup group)
+{
+    private Request? _request;
+
+    /// <summary>Whether the group describes the present, such as who holds a lock, so that an earlier state would be wrong.</summary>
+    public bool IsExcluded { get; set; }
+
+    /// <summary>Whether a migration has filled the group, so that earlier data is in another group.</summary>
+    public bool IsMigrationTarget { get; set; }
+
+    public bool IsActive => _request is not null;
+
+    /// <summary>
+    /// Whether a failed download ends the rollback. While the other voters serve, the rollback must not discard their writes hours later.
+    /// </summary>
+    public bool CanAbandon => _request is { OthersHaveQuorum: true };
+
+    /// <summary>Finds the point that restores the group to a time. Changes nothing.</summary>
+    /// <exception cref="BackupException">The group cannot be restored to that time.</exception>
+    public async Task<RollbackPlan> PlanAsync(RaftStatus status, DateTimeOffset time, CancellationToken cancellationToken)
+    {
+        if (IsExcluded || group.IsStateless)
+            return new RollbackPlan(null, "it coordinates the running processes or holds their keys");
+        if (status.IsSealed)
+            return new RollbackPlan(null, "a migration has made it read-only");
+        if (status.History is { AwaitsFirstWrite: true, RecoveryTerm.IsZero: true })
+            return new RollbackPlan(null, "it has never been written");
+        var (reader, upload, age) = (GetReader(), group.Describe(new GroupBackupStatus(default, "")), group.Context.TimeProvider.GetUtcNow() - time);
+        Require(age >= TimeSpan.Zero, "the time is in the future; check its time zone");
+        Require(group.Parts.Machine.CanReset, "its state machine needs a factory or IResettable to be restored while it runs");
+        Require(upload.Error is null && upload.Lag <= age, upload.Exclusion ?? upload.Error ?? "the backup has not reached that time yet; try again");
+        var point = await reader.FindAsync(group.Folder, time, cancellationToken).ConfigureAwait(false);
+        Require(status.History is { } history && point?.Index.FindEpoch(history) is not null, "the backup does not contain its current history yet; try again");
+        Require(point?.Snapshot is not null || !IsMigrationTarget, "the time precedes its migration; choose a later time, or use Mosaik:RestoreFrom");
+        var conflict = group.Context.Layouts?.FindBackupConflict(point?.Snapshot?.Manifest.Layout);
+        return conflict is null ? new RollbackPlan(point, null) : throw new BackupException(BackupProblem.Mismatch, conflict);
+    }
+
+    /// <summary>Reads and checks every object of a point.</summary>
+    /// <exception cref="BackupException">An object is missing or damaged.</exception>
+    public Task VerifyAsync(RestorePoint point, CancellationToken cancellationToken) => GetReader().ReadAllAsync(point, cancellationToken);
+
+    /// <summary>Discards the leader's copy. The result is null when the restored history has started, and otherwise the reason for the failure.</summary>
+    public Completion<string?> Start(RestorePoint point, HistoryGate gate, RaftCore core, RaftEffects effects)
+    {
+        _request = new Request(point, core.LogPosition, OthersHaveQuorum: core.Voters.Count > 2, new Completion<string?>(group.Context.Scheduler));
+        LogStarted(group.Context.Logger, group.Context.GroupId, DateTimeOffset.FromUnixTimeMilliseconds(point.Time));
+        gate.Discard(group.Context.Now, effects);
+        return _request.Result;
+    }
+
+    /// <summary>Starts the download after the member has restarted without its data.</summary>
+    /// <param name="obstacle">Why the member cannot load the point, or null.</param>
+    public void BeginDownload(string? obstacle)
+    {
+        if (obstacle is not null)
+            Abandon(new BackupException(BackupProblem.Mismatch, obstacle));
+        else if (_request is { } request)
+            group.Restore.Begin(GetReader(), request.Point);
+    }
+
+    /// <summary>Ends the rollback, if one is active, and adjusts the restored history so that it replaces a history that is still serving.</summary>
+    public GroupHistory Complete(GroupHistory restored)
+    {
+        if (_request is not { } request)
+            return restored;
+        _request = null;
+        request.Result.TrySetResult(null);
+
+        // Revisions continue at StartedAt in microseconds. An earlier restore on a node with a faster clock may have passed that value.
+        return restored with { IsUnconfirmedRestore = false, StartedAt = Math.Max(restored.StartedAt, (long)(request.Last.Index.Value / 1000) + 1000) };
+    }
+
+    public void Abandon(Exception cause)
+    {
+        LogAbandoned(group.Context.Logger, cause, group.Context.GroupId);
+        _request?.Result.TrySetResult(cause is BackupException ? cause.Message : "its state machine cannot load the backup; see log event 9241");
+        _request = null;
+    }
+
+    private static void Require(bool condition, string reason)
+    {
+        if (!condition)
+            throw new BackupException(BackupProblem.Mismatch, reason);
+    }
+
+    [LoggerMessage(9240, LogLevel.Warning, "Group {Group:N}: an operator is restoring the group to {Time:O}. Later writes will be discarded.")]
+    private static partial void LogStarted(ILogger logger, GroupId group, DateTimeOffset time);
+
+    [LoggerMessage(9241, LogLevel.Warning, "Group {Group:N}: the restore has failed, so this node copies the current data from the other members again.")]
+    private static partial void LogAbandoned(ILogger logger, Exception cause, GroupId group);
+
+    private BackupReader GetReader() => group.Node.Destination ?? throw new BackupException(BackupProblem.Mismatch, RollbackPlan.NotConfigured);
+
+    private sealed record Request(RestorePoint Point, LogCursor Last, bool OthersHaveQuorum, Completion<string?> Result);
+}
+
+/// <summary>Either the point to restore, or a clause that says why the group keeps its state.</summary>
+internal sealed record RollbackPlan(RestorePoint? Point, string? Exclusion)
+{
+    public const string NotConfigured = "Mosaik:Backup is not set on its leader";
+}
