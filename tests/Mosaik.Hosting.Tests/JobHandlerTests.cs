@@ -72,6 +72,23 @@ public sealed class JobHandlerTests
         await host.StopAsync();
     }
 
+    [Fact, Slow]
+    public async Task An_unready_leader_hands_its_service_to_a_ready_replica()
+    {
+        using var broken = BuildReplica(static mosaik => mosaik.AddTable<string, int>("missing", static options => options with { Safety = Safety.Majority(1), AllowBootstrap = false }));
+        await broken.StartAsync();
+        await broken.Services.GetRequiredService<Group<Unit, Unit, Unit>>().When.IsLeader().WaitAsync(BusyMachine.Timeout);
+        using var healthy = BuildReplica(mosaik => mosaik.Services.AddSingleton(_notes), $"Peers={Hosts.AddressOf(broken)}");
+        await healthy.StartAsync();
+
+        Assert.Equal("leader", await NextAsync());
+        await Task.WhenAll(broken.StopAsync(), healthy.StopAsync());
+
+        static IHost BuildReplica(Action<MosaikBuilder> add, params string[] settings) => Hosts.Build(
+            services => add(services.AddMosaik("shop", Hosts.FastShutdown).AddGroup("leader").AddLeaderOnly<LeaderService>("leader")),
+            [$"Groups:leader:Key={Hosts.GroupKey}", .. settings]);
+    }
+
     [Fact]
     public async Task Contradictory_registrations_are_refused()
     {

@@ -70,9 +70,10 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
             return;
         }
 
-        // One program often runs as a web role and as a worker role. The web role must not remove the schedules of the worker role.
+        // One program often runs in several roles, which differ in their consumer groups. A role must not remove the schedules of another role.
         var application = provider.GetService<IHostEnvironment>()?.ApplicationName ?? "";
-        queue.DeclareSchedules(_workers.Count > 0 ? application + "/workers" : application, registration.Schedules);
+        var role = string.Join('/', _workers.Select(static worker => worker.Options.ConsumerGroup).Order(StringComparer.Ordinal).Prepend(application));
+        queue.DeclareSchedules(role, registration.Schedules);
         if (_workers.Exists(static worker => worker.Options is { ConsumerGroup: WorkerOptions.DefaultGroup, IsSharedByApplications: false }))
             queue.Driver.AnnounceApplication(application);
         _ = stoppingToken.Register(() => queue.DeclareSchedules(application: null));

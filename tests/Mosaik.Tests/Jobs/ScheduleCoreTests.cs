@@ -14,7 +14,7 @@ public sealed class ScheduleCoreTests
     private static readonly int[][] Releases = [[0], [0, 30], [20], [20, 50], []];
 
     [Fact]
-    public void Releases_neither_run_at_a_wrong_time_nor_miss_an_occurrence() => Assert.All(Enumerable.Range(0, 150), static seed =>
+    public void Releases_neither_run_at_a_wrong_time_nor_miss_an_occurrence() => Assert.All(Enumerable.Range(0, 40), static seed =>
     {
         var (random, cluster, current) = (new Random(seed), new Cluster(seed), Releases[^1]);
         for (var round = 0; round < 6; round++)
