@@ -32,6 +32,17 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_collection_is_not_backed_up_while_a_migration_copies_into_it()
+    {
+        await SetAsync((await StartAsync(Safety.Majority(1), "a"))[0], "key", "value");
+        var progress = _running[0].Collections.Register<string>($"{Name}.migration-00000000", new() { Safety = Safety.Majority(1), WriteTimeout = BusyMachine.Timeout });
+        await progress.SetAsync("copying 1 - 0 0");
+        await FailAsync("has not finished copying", "group", "backup", Name, PathOf("backup"), "--data", PathOf("a"));
+        await progress.SetAsync("complete 1 - 1 1");
+        await SucceedAsync("group", "backup", Name, PathOf("backup"), "--data", PathOf("a"));
+    }
+
+    [Fact]
     public async Task Backups_under_load_have_all_that_was_acknowledged()
     {
         const int keys = 16, writes = 700; // 44 MiB, enough for snapshots and log compaction

@@ -23,6 +23,13 @@ var (services, settings) = (builder.Services, builder.Configuration);
 builder.Logging.AddSimpleConsole(static o => (o.SingleLine, o.TimestampFormat) = (true, "HH:mm:ss.fff ")).SetMinimumLevel(LogLevel.Warning).AddFilter("Orleans", LogLevel.Error);
 services.Configure<HostOptions>(static o => o.ShutdownTimeout = BusyMachine.Timeout);
 
+if (settings.GetValue<bool>("Drill"))
+{
+    await using var drill = RestoreDrill.Build(builder);
+    await RunAsync(drill);
+    return;
+}
+
 SwitchedSocket? socket = null;
 settings.AddMosaik();
 services.AddMosaik("shop", o => settings.GetValue<bool>("CanBeCut") ? o with { SocketFactory = at => socket = new(at) } : o)
@@ -57,15 +64,19 @@ app.MapMosaikHealthChecks();
 app.MapReverseProxy();
 app.MapTestEndpoints();
 app.MapGet("/cut/{isCut}", (bool isCut) => socket!.IsCut = isCut); // tests call this only if CanBeCut is set
+await RunAsync(app);
 
-var node = app.Services.GetRequiredService<Network>().Local;
-Console.WriteLine($"node {node.Id}@{node.Address.EndPoints.First()}");
-new Thread(() =>
+static async Task RunAsync(WebApplication app)
 {
-    Console.In.ReadToEnd();
-    app.Lifetime.StopApplication();
-})
-{ IsBackground = true }.Start();
-await app.StartAsync();
-Console.WriteLine($"url {app.Urls.Single()}");
-await app.WaitForShutdownAsync();
+    var node = app.Services.GetRequiredService<Network>().Local;
+    Console.WriteLine($"node {node.Id}@{node.Address.EndPoints.First()}");
+    new Thread(() =>
+    {
+        Console.In.ReadToEnd();
+        app.Lifetime.StopApplication();
+    })
+    { IsBackground = true }.Start();
+    await app.StartAsync();
+    Console.WriteLine($"url {app.Urls.Single()}");
+    await app.WaitForShutdownAsync();
+}

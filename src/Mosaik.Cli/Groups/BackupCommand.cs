@@ -1,5 +1,9 @@
 using System.CommandLine;
 using Mosaik.Cli.Folders;
+using Mosaik.Collections.Protocol;
+using Mosaik.Collections.Protocol.Migrating;
+using Mosaik.Postcard;
+using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Groups;
 
@@ -23,12 +27,36 @@ internal static class BackupCommand
     private static async Task RunAsync(ParseResult parsed, CancellationToken cancellation)
     {
         var (node, id) = GroupCommands.ResolveGroup(parsed);
+        var before = ReadMigrations(node, id, cancellation);
         using var folder = FrozenFolder.Capture(node.PathOf(id));
+
+        // A partly copied collection that is restored without its source would open as if it were complete.
+        if (ReadMigrations(node, id, cancellation).Exists(record => !record.IsComplete || !before.Contains(record)))
+            throw new ToolException("a migration has not finished copying into this collection; try again later, or use 'mosaik group backup-all', which includes the source");
         var group = GroupCommands.Read(folder, id);
         if (group.Log.Last.Index.IsZero)
             throw new ToolException("this member has no log entries for the group, so there is nothing to back up");
         var bytes = BackupFile.Write(parsed.GetRequiredValue(Target), node, id, group.RequiredFiles(folder), cancellation);
         await parsed.InvocationConfiguration.Output.WriteLineAsync(
             $"backed up group {id:S} up to entry {group.Log.Last.Index} ({GroupCommands.FormatSize(bytes)})");
+    }
+
+    /// <summary>Returns the progress records of the migrations whose target has the name of this group.</summary>
+    private static List<MigrationRecord> ReadMigrations(NodeFolder node, GroupId target, CancellationToken cancellation)
+    {
+        List<MigrationRecord> records = [];
+        var prefix = $"{node.TryReadMetadata(target)?.Name}.migration-";
+        foreach (var id in node.Groups.Where(id => node.TryReadMetadata(id)?.Name?.StartsWith(prefix, StringComparison.Ordinal) == true))
+        {
+            using var folder = FrozenFolder.Capture(node.PathOf(id));
+            var register = new Replica(new RegisterCore(null), node.Peer, TimeProvider.System.GetUtcNow, TimeSpan.Zero);
+            foreach (var item in ExportCommand.ItemsOf(GroupCommands.Read(folder, id), register, cancellation))
+            {
+                if (new PostcardReader(item.Part(0)).TryReadString(out var text))
+                    records.Add(MigrationRecord.Parse(text));
+            }
+        }
+
+        return records;
     }
 }

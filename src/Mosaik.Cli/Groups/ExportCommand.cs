@@ -57,7 +57,7 @@ internal static class ExportCommand
             : throw new ToolException("the directory of a queue does not record its capacity and order; use 'mosaik queue export' with a running member");
     }
 
-    private static Tree<StoredItem> ItemsOf(StoredGroup group, Replica replica, CancellationToken cancellation)
+    public static Tree<StoredItem> ItemsOf(StoredGroup group, Replica replica, CancellationToken cancellation)
     {
         Replay(group, (chunks, cursor) => new ItemSnapshotStore(replica).Restore(chunks, cursor), command => replica.Core.Apply(command.ToArray()), cancellation);
         return replica.Core.FreezeItems();

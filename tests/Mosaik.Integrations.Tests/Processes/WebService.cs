@@ -74,7 +74,7 @@ internal sealed class WebService : IDisposable
     /// Reserves a port, because Orleans needs a fixed one. The system assigns a bound port to no other socket, but a silo can still bind
     /// it, because this socket allows reuse and does not listen.
     /// </summary>
-    private static Socket ReservePort()
+    public static Socket ReservePort()
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);

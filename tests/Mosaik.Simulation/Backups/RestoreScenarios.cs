@@ -1,4 +1,5 @@
 using Mosaik.Collections;
+using Mosaik.FileSystem;
 using Mosaik.Groups;
 using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Primitives;
@@ -16,7 +17,8 @@ internal static class RestoreScenarios
     public static IWorld World { get; } = new BackupWorldKind(
         "restores", "clusters lose all volumes and are restored, with right and wrong settings",
         LoseEverythingAsync, RestoreToTimeAsync, RefuseWrongSettingsAsync, CopyForStagingAsync, ShareDestinationAsync, TakeOverDestinationAsync, SurviveOutageAsync,
-        LeadWithoutSettingAsync, RotateKeyAsync, RefuseDamageAsync, JoinLostQuorumAsync, ExpireAndStayIdleAsync, LoseClusterDuringMigrationAsync, KeepTermsAndReadersAsync);
+        LeadWithoutSettingAsync, RotateKeyAsync, RefuseDamageAsync, JoinLostQuorumAsync, ExpireAndStayIdleAsync, LoseClusterDuringMigrationAsync, KeepTermsAndReadersAsync,
+        RollBackVolumeAsync);
 
     private static async Task LoseEverythingAsync(BackupWorld world)
     {
@@ -300,6 +302,38 @@ internal static class RestoreScenarios
         world.Require(elections[0].When.Status.Current.Core.History?.RecoveryTerm > term, Follows, "the terms of a leader election start again");
 
         static Group<Unit, Unit, Unit> JoinElection(BackupPod pod) => pod.Node.Groups.Join(GroupKey.FromSecret(UniqueId.From("election")));
+    }
+
+    private static async Task RollBackVolumeAsync(BackupWorld world)
+    {
+        (world.HasVolumes, world.Settings) = (true, world.Settings with { Replicas = 1 });
+        var (cluster, outdated) = (await world.DeployAsync(), new NodeDisk(world, 0, 3));
+        await world.WriteAsync(cluster);
+        await world.PassAsync(2);
+        Copy(cluster[0].Disk!.Disk.Root, outdated.Disk.Root); // the pod has a volume
+        var state = await world.WriteAsync(cluster);
+        await world.StopAsync(cluster, crashes: false);
+        await world.StartPodAsync(cluster = [], outdated);
+        await world.ExpectReadyAsync(cluster);
+        await world.WriteAsync(cluster, count: 30);
+        world.Require(cluster[0].Reports("backup-conflict"), NeverMixed, "the outdated volume is not reported");
+        await world.StopAsync(cluster, crashes: false);
+        world.SetRestoreFrom(MainUrl);
+        await world.RestoreAsync(state, NeverMixed);
+
+        static void Copy(IDisk from, IDisk to)
+        {
+            foreach (var name in from.List())
+            {
+                using IDiskFile source = from.OpenFile(name), target = to.CreateFile(name);
+                var bytes = new byte[source.Length];
+                source.Read(0, bytes);
+                target.Write(0, bytes);
+            }
+
+            foreach (var folder in from.ListFolders())
+                Copy(from.Open(folder), to.Open(folder));
+        }
     }
 
     private static async Task<List<uint>> CreateBackupAsync(BackupWorld world)

@@ -6,6 +6,7 @@ using Mosaik.Collections;
 using Mosaik.Collections.Driver;
 using Mosaik.Groups;
 using Mosaik.Groups.Persistence.Driver;
+using Mosaik.Simulation.Backups;
 using Mosaik.Simulation.Disks;
 using Mosaik.Testing;
 using Mosaik.Tests.Collections;
@@ -43,7 +44,9 @@ public sealed class CatalogueTests : IDisposable
         listener.Start();
 
         var disk = new DiskSetup { Disk = new FakeDisk(new SimulationRandom(1)).Root, Latency = () => _world.Nodes.DelayAsync(0.002) };
-        var node = await _world.Nodes.Discovery.StartAsync(configure: options => options with { MeterFactory = factory, Disk = disk });
+        using var store = new SimulatedStore(_world.Nodes.Time, new SimulationRandom(1));
+        var node = await _world.Nodes.Discovery.StartAsync(configure: options =>
+            options with { MeterFactory = factory, Disk = disk, Backup = "s3://bucket", AdjustBackup = backup => backup with { StoreFactory = _ => store } });
         var other = await _world.Nodes.StartAsync();
         var producer = node.Streams.Produce<string>("words");
         other.Streams.Consume<string>("words");

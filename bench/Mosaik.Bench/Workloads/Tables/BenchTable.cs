@@ -15,10 +15,12 @@ internal sealed record BenchTable(DiskFolder Folder, Network Network, Table<stri
 {
     public static string Value { get; } = new('v', 64);
 
-    public static async Task<BenchTable> OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
+    public static async Task<BenchTable> OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all, bool backsUp = false)
     {
         var (folder, hasCallers) = (new DiskFolder(), localEndPoint.Equals(all[^1]));
-        var network = await BenchGroup.StartNodeAsync(localEndPoint, folder.Path);
+
+        // Only the leader uploads, so a separate destination for each replica costs the same, and is deleted with the replica's folder.
+        var network = await BenchGroup.StartNodeAsync(localEndPoint, Path.Combine(folder.Path, "data"), backsUp ? new Uri(Path.Combine(folder.Path, "backup")).AbsoluteUri : null);
         var table = network.Collections.Table<string, string>("bench", new CollectionOptions { Safety = Safety.Majority(all.Length) });
         await BenchGroup.SyncWithPeersAsync(network, all.Where(other => !other.Equals(localEndPoint)));
         await table.Shared.Group.When.RosterComplete();

@@ -9,8 +9,8 @@ using Mosaik.Groups;
 namespace Mosaik.Bench.Workloads.Tables;
 
 /// <summary>
-/// Fills a table in a process with a heap limit, reads every row, and restarts it under the same limit. It reports the payload per byte of the
-/// whole live heap, and the same for the <c>used_memory</c> of Redis.
+/// Fills a table in a process with a heap limit, reads every row, and restarts, backs up and restores it under the same limit. It reports the
+/// payload per byte of the whole live heap, and the same for the <c>used_memory</c> of Redis.
 /// </summary>
 internal sealed record CapacityBench(int HeapMiB, int PayloadMiB, int ValueBytes)
 {
@@ -30,7 +30,7 @@ internal sealed record CapacityBench(int HeapMiB, int PayloadMiB, int ValueBytes
     {
         using var folder = new DiskFolder();
         string[] program = Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet" ? [typeof(CapacityBench).Assembly.Location] : [];
-        foreach (var phase in (string[])["fill", "restart"])
+        foreach (var phase in (string[])["fill", "restart", "backup", "restore"])
         {
             var start = new ProcessStartInfo(
                 Environment.ProcessPath ?? "dotnet", [.. program, "capacity-node", phase, folder.Path, $"{HeapMiB}", $"{PayloadMiB}", $"{ValueBytes}"]);
@@ -48,7 +48,16 @@ internal sealed record CapacityBench(int HeapMiB, int PayloadMiB, int ValueBytes
     public async Task<int> RunNodeAsync(string phase, string directory)
     {
         var watch = Stopwatch.StartNew();
-        await using var network = await Network.StartAsync("bench", new NetworkOptions { DataDirectory = directory, BindAddresses = [new(IPAddress.Loopback, 0)] });
+        var (data, backup) = (Path.Combine(directory, "data"), new Uri(Path.Combine(directory, "backup")).AbsoluteUri);
+        if (phase == "restore")
+            Directory.Delete(data, recursive: true);
+        await using var network = await Network.StartAsync("bench", new NetworkOptions
+        {
+            DataDirectory = data,
+            BindAddresses = [new(IPAddress.Loopback, 0)],
+            Backup = phase is "backup" or "restore" ? backup : null,
+            RestoreFrom = phase == "restore" ? backup : null,
+        });
         var table = network.Collections.Table<int, string>("bench", new() { Safety = Safety.Majority(1) });
         if (phase == "fill")
         {
@@ -60,6 +69,8 @@ internal sealed record CapacityBench(int HeapMiB, int PayloadMiB, int ValueBytes
         using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(10));
         for (var updated = table.When.Updated(); table.Count < Rows; updated = table.When.Updated())
             await updated.WaitAsync(patience.Token);
+        while (network.Groups.Context.Backup?.GetStatus(network.Groups.Drivers).Groups is not (null or [{ Lag.Ticks: 0 }]))
+            await Task.Delay(TimeSpan.FromMilliseconds(50), patience.Token);
         var (elapsed, before) = (watch.Elapsed, GC.GetTotalMemory(forceFullCollection: true));
         if (!Enumerable.Range(0, Rows).All(key => table.TryGetValue(key, out var value) && value == Value))
             throw new InvalidDataException("A row is missing or has changed.");

@@ -5,7 +5,7 @@ using Mosaik.Bench.Contracts.Consensus;
 namespace Mosaik.Bench.Workloads.Tables;
 
 /// <summary>A table replica that runs the transactions of benchmark T1 or the range reads of T2.</summary>
-internal sealed class TableMember : ConsensusMember
+internal sealed class TableMember(bool backsUp) : ConsensusMember
 {
     private readonly ConcurrentQueue<(string One, string Other)> _pairs = new(TableKeys.Pairs());
     private BenchTable? _member;
@@ -14,7 +14,7 @@ internal sealed class TableMember : ConsensusMember
 
     protected override async Task OpenAsync(IPEndPoint localEndPoint, IPEndPoint[] all)
     {
-        _member = await BenchTable.OpenAsync(localEndPoint, all);
+        _member = await BenchTable.OpenAsync(localEndPoint, all, backsUp);
         if (Plan.IsRead && Member.HasCallers)
             await Member.FillAsync(TableKeys.Rows, static () => default);
     }

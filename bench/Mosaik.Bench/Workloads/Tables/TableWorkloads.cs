@@ -6,7 +6,7 @@ using Mosaik.Bench.Workloads.Groups;
 
 namespace Mosaik.Bench.Workloads.Tables;
 
-/// <summary>Defines benchmarks T1 to T3: a table with three members on a real disk.</summary>
+/// <summary>Defines benchmarks T1 to T4: a table with three members on a real disk.</summary>
 internal static class TableWorkloads
 {
     private const string Etcd = "etcd-disk";
@@ -21,19 +21,29 @@ internal static class TableWorkloads
             Peers = static _ => [static () => new FixedLimit("expiry-limit", 1000, "ms")],
             Targets = static (_, _) => new Target(1, null),
         },
+        new("T4", "T1 with a continuous backup to a directory on the same disk", "rate", ["inflight=128"], 2, [Placement.Free])
+        {
+            Ours = static variant => CreateCluster("mosaik", "table-member-backup", variant),
+            Peers = static variant => [() => CreateCluster("without-backup", "table-member", variant)],
+            Targets = static (_, _) => new Target(0.9, null),
+        },
     ];
 
     public static INodeRole? CreateRole(string name) => name switch
     {
-        "table-member" => new TableMember(),
+        "table-member" => new TableMember(backsUp: false),
+        "table-member-backup" => new TableMember(backsUp: true),
         "table-expiry" => new ExpiryMember(),
         "etcd-table" => new EtcdTableRole(),
         _ => null,
     };
 
+    private static ClusterSide CreateCluster(string name, string role, string variant) =>
+        new(name, role, variant, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true, HasLongWarmUp = true };
+
     private static Workload ComparedWithEtcd(string id, string title, string onlyVariant, int target) => new(id, title, "rate", [onlyVariant], 2, [Placement.Free])
     {
-        Ours = static variant => new ClusterSide("mosaik", "table-member", variant, 3, "1/s", Catalog.CreateRole) { IsEncrypted = true, HasLongWarmUp = true },
+        Ours = static variant => CreateCluster("mosaik", "table-member", variant),
         Peers = static variant =>
             [() => new ClusterSide(Etcd, "etcd-table", variant, 1, "1/s", Catalog.CreateRole) { UnavailableReason = Brokers.GetUnavailableReason(Etcd), HasLongWarmUp = true }],
         Targets = (_, _) => new Target(target, null),

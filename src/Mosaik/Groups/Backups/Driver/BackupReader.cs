@@ -75,14 +75,19 @@ internal sealed partial class BackupReader(BackupClient client)
     {
         await foreach (var chunk in ReadChunksAsync(point, isEntries: true, BodyBuffer.ReadEntries, cancellationToken).ConfigureAwait(false))
             yield return chunk.ConvertAll(static item => item.Entry);
-        var next = (point.Snapshot?.Name.Index ?? 0) + 1;
+        var (next, term) = ((point.Snapshot?.Name.Index ?? 0) + 1, point.Snapshot?.Manifest.Term);
         var objects = point.Logs.Select(log => (log, log.Format(point.Epoch.Name)));
         await foreach (var (log, exists, body) in ReadAheadAsync(objects, cancellationToken).ConfigureAwait(false))
         {
             if (body is null || BodyBuffer.ReadEntries(body.Bytes.Span) is not { } stored || (ulong)stored.Count != log.Last - log.First + 1)
                 throw BackupException.Damaged(DescribeDamage(log.Format(point.Epoch.Name), exists), point.Index.GetUsableTimeBefore(log.FirstTime));
-            List<LogEntry> entries = [.. stored.Skip((int)(next - log.First)).TakeWhile(item => item.Time <= point.Time).Select(static item => item.Entry)];
-            next += (ulong)entries.Count;
+
+            // Clusters that run on copies of the same volumes share a history id, so only Raft's log matching tells their entries apart.
+            var overlap = (int)(next - log.First);
+            if (term != (overlap == 0 ? BodyBuffer.ReadPreviousTerm(body.Bytes.Span) : stored[overlap - 1].Entry.Term))
+                throw BackupException.Damaged($"the backup object {log.Format(point.Epoch.Name)} continues another log", point.Index.GetUsableTimeBefore(log.FirstTime));
+            List<LogEntry> entries = [.. stored.Skip(overlap).TakeWhile(item => item.Time <= point.Time).Select(static item => item.Entry)];
+            (next, term) = (next + (ulong)entries.Count, stored[^1].Entry.Term);
             yield return entries;
             if (next <= log.Last)
                 yield break;

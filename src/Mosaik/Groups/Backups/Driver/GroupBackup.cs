@@ -146,7 +146,7 @@ internal sealed class GroupBackup : IAsyncDisposable
         }).ConfigureAwait(false);
         using var deadline = new Deadline(Context.TimeProvider, Context.Node.VoteHandoverTime, "Completing a backup", null, null, Context.Node.Termination);
         await Task.WhenAll(uploaders.Select(static uploader => uploader.Completion)).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (uploaders is [.., { BehindSince: { } since }])
+        if (uploaders is [.., { BehindSince: { } since } and ({ Error: not null } or { Completion.IsCompleted: false })])
             BackupLog.Incomplete(Context.Logger, Context.GroupId, Context.Now - since);
     }
 

@@ -18,7 +18,11 @@ internal sealed class RestorePlanner(GroupBackup group)
         if (group.Node is not { Source: { } source, Settings.RestoreFrom: { } setting })
         {
             if (IsOccupied(owner, index))
-                throw Refuse("Mosaik:Backup holds a backup that this cluster has not restored; set Mosaik:RestoreFrom to that URL, or choose an empty destination to start empty");
+            {
+                var alternative = IsOccupied(owner, index: null) ? "choose an empty destination" : $"delete the objects below {BackupNames.GetIndexPrefix(group.Folder)}";
+                throw Refuse($"Mosaik:Backup holds a backup that this cluster has not restored; set Mosaik:RestoreFrom to that URL, or {alternative} to start empty");
+            }
+
             await RefuseOtherDefinitionAsync(destination, stop).ConfigureAwait(false);
             return new RestorePlan(null, null);
         }

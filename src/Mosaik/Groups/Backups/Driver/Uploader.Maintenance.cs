@@ -10,6 +10,7 @@ internal sealed partial class Uploader
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMinutes(1), RetentionInterval = TimeSpan.FromHours(1);
 
     private volatile BackupException? _maintenanceError;
+    private bool _hasDiverged;
 
     private async Task MaintainAsync(EpochName epoch, CancellationToken stop)
     {
@@ -39,10 +40,13 @@ internal sealed partial class Uploader
     {
         var writer = new EpochWriter(_group, reader);
         var (index, epoch) = await writer.ClaimAsync(History, stop).ConfigureAwait(false);
-        if (epoch.Name != expected || ((await reader.FindEndAsync(index, expected, stop).ConfigureAwait(false))?.Chain.End ?? 0) < restorable)
+        var end = await reader.FindEndAsync(index, expected, stop).ConfigureAwait(false);
+        var isIntact = restorable == 0
+            || (end is var (snapshot, chain) && chain.End >= restorable && await TryMatchLastEntryAsync(reader.Client, snapshot, chain, stop).ConfigureAwait(false));
+        if (epoch.Name != expected || !isIntact)
         {
             Cancel(); // the next uploader starts from what the store really has
-            throw new BackupException(BackupProblem.Damaged, "objects have disappeared from the destination, so their data is uploaded again");
+            throw new BackupException(BackupProblem.Damaged, "objects in the destination are missing or damaged, so their data is uploaded again");
         }
 
         if (index.Epochs[^1] is var head && head != epoch)
@@ -55,5 +59,33 @@ internal sealed partial class Uploader
         await reader.CheckForSecondWriterAsync(index, epoch, stop).ConfigureAwait(false);
         if (appliesRetention)
             await writer.ApplyRetentionAsync(index, stop).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Compares the last entry in the store with the local log. A cluster that runs on copied or rolled-back volumes has the original's
+    /// history id, but other entries at the same indexes.
+    /// </summary>
+    /// <returns>False if the object with that entry is missing or damaged.</returns>
+    /// <exception cref="BackupException">The store has an entry that this leader has not committed.</exception>
+    private async Task<bool> TryMatchLastEntryAsync(BackupClient client, SnapshotName snapshot, LogChain chain, CancellationToken stop)
+    {
+        var body = (await client.ReadAsync(chain.Logs is [.., var log] ? log.Format(snapshot.Epoch) : snapshot.Manifest, stop).ConfigureAwait(false)).Body?.Bytes ?? default;
+        LogEntry? found = chain.Logs.Count > 0
+            ? BodyBuffer.ReadEntries(body.Span) is [.., var last] ? last.Entry : null
+            : SnapshotManifest.Decode(body.Span) is { } manifest ? new LogEntry(manifest.Term, default) : null;
+        if (found is not { } stored)
+            return false;
+
+        // The result is kept, because compaction will remove the local entry that proves the difference.
+        await RunOnLoopAsync(() => _hasDiverged |= chain.End > _raft.Committed.Index.Value
+            || (_group.Parts.Log.TryGet(new LogIndex(chain.End), out var own)
+                && (own.Term != stored.Term || !(stored.Bytes.IsEmpty || own.Bytes.Span.SequenceEqual(stored.Bytes.Span))))).ConfigureAwait(false);
+        if (!_hasDiverged)
+            return true;
+
+        // A former leader finds the uploads of its successor, which include all of the former leader's writes.
+        throw _isClosed ? new OperationCanceledException() : new BackupException(
+            BackupProblem.Conflict,
+            "the destination has writes that this cluster lacks, as happens when volumes are copied or rolled back; set Mosaik:Backup to an empty destination");
     }
 }

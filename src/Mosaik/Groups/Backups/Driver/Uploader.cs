@@ -161,7 +161,8 @@ internal sealed partial class Uploader
     {
         if (await _store.FindEndAsync(index, epoch, stop).ConfigureAwait(false) is not var (snapshot, chain)
             || (await _store.Client.ReadAsync(snapshot.Manifest, stop).ConfigureAwait(false)).Body is not { } body
-            || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
+            || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest
+            || !await TryMatchLastEntryAsync(_store.Client, snapshot, chain, stop).ConfigureAwait(false))
             return;
 
         // A null layout forces a snapshot, after which the latest restore point no longer needs the previous key.

@@ -46,6 +46,13 @@ internal sealed class BodyBuffer
         return reader.IsValid() ? entries : null;
     }
 
+    /// <summary>Returns the term in the first stamp of a log object, which is the term of the entry that precedes the object.</summary>
+    public static Term ReadPreviousTerm(ReadOnlySpan<byte> body)
+    {
+        var reader = new PostcardReader(body);
+        return reader.ReadBytes().IsEmpty ? new Term(reader.ReadUInt64()) : Term.Zero;
+    }
+
     public void AddPiece(ReadOnlySpan<byte> piece)
     {
         var writer = Reserve(piece.Length);
@@ -53,19 +60,21 @@ internal sealed class BodyBuffer
         Length += writer.Position;
     }
 
-    /// <summary>Adds an entry. No entry of a quorum-based group is empty, so an empty item announces a new term and commit time.</summary>
     public void AddEntry(Term term, ReadOnlySpan<byte> entry, long time)
     {
         if (_stamp != (term, time))
-        {
-            var writer = Reserve(0);
-            writer.WriteCount(0);
-            term.Write(ref writer);
-            writer.WriteUInt64((ulong)time);
-            (_stamp, Length) = ((term, time), Length + writer.Position);
-        }
-
+            AddStamp(term, time);
         AddPiece(entry);
+    }
+
+    /// <summary>Announces the term and commit time of the next entries. An empty item marks the stamp, because no entry is empty.</summary>
+    public void AddStamp(Term term, long time)
+    {
+        var writer = Reserve(0);
+        writer.WriteCount(0);
+        term.Write(ref writer);
+        writer.WriteUInt64((ulong)time);
+        (_stamp, Length) = ((term, time), Length + writer.Position);
     }
 
     /// <summary>Empties the buffer, and returns its memory to the pool.</summary>

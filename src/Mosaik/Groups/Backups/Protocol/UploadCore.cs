@@ -24,7 +24,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     private TimeSpan? _unlinkedSince = startedAt;
     private LogBatch? _uploading;
     private TimeSpan _nextUploadAt;
-    private ulong _chainStart, _lastCaptured = committed;
+    private ulong _chainStart, _snapshotIndex, _lastCaptured = committed;
     private long _time = startTime, _logCost, _snapshotBytes;
 
     /// <summary>The last index that the store is known to restore, or 0.</summary>
@@ -97,7 +97,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             _run = (index, index);
         }
 
-        (BytesSinceSnapshot, _logCost) = (0, 0);
+        (BytesSinceSnapshot, _logCost, _snapshotIndex) = (0, 0, index);
 
         // The state is only known to be current as of the last commit, because another member may have replaced an isolated leader since then.
         return index == _lastCaptured ? _time : Math.Max(_time, time);
@@ -131,7 +131,8 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         var batch = _uploading ?? throw new InvalidOperationException("No upload is in progress.");
         if (_run is { } run)
             _run = run with { Uploaded = batch.Last };
-        _logCost += batch.Body.Length + LogChain.RequestCost;
+        if (batch.Last > _snapshotIndex)
+            _logCost += batch.Body.Length + LogChain.RequestCost;
         _uploading = null;
         Release(batch);
         UpdateLink();
@@ -151,7 +152,12 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
             if (_run is null)
                 continue;
             if (batches is not [.., var batch] || batch.Body.Length + entry.Bytes.Length > limits.LogObjectBytes)
+            {
                 batches.Add(batch = new LogBatch(index, time));
+                batch.Body.AddStamp(log.TermAt(new LogIndex(index - 1)).GetValueOrDefault(), time);
+                Bytes += batch.Body.Capacity;
+            }
+
             var bytes = entry.Bytes.Span;
             Bytes -= batch.Body.Capacity;
             batch.Body.AddEntry(entry.Term, bytes, time);
