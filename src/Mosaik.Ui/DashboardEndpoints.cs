@@ -4,68 +4,50 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Mosaik.Monitoring.Driver;
 using Mosaik.Monitoring.Protocol.Presentation;
-using Mosaik.Networking;
 
 namespace Mosaik.Ui;
 
-/// <summary>Handles the dashboard's three endpoints: the page, its event stream and <c>state.json</c>.</summary>
+/// <summary>Handles the endpoints of <c>MapMosaikUi</c>, which show the status of the cluster.</summary>
 /// <param name="key">The service key of the node.</param>
 internal sealed class DashboardEndpoints(string? key)
 {
     private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(5);
 
     private readonly DashboardGuard _guard = new();
-    private readonly DashboardPage _page = new(typeof(DashboardEndpoints).Assembly);
     private int _openStreams;
 
-    public static async Task WriteStateAsync(HttpContext context, SharedWatcher shared)
+    public static async Task WriteStateAsync(DashboardRequest request)
     {
-        var overview = await shared.Use().SettleAsync(SettleTimeout, context.RequestAborted).ConfigureAwait(false);
-        context.Response.ContentType = "application/json";
-        await context.Response.WriteAsync(OverviewJson.Of(overview), context.RequestAborted).ConfigureAwait(false);
+        var overview = await request.Node.Monitor.Shared.Use().SettleAsync(SettleTimeout, request.Aborted).ConfigureAwait(false);
+        await request.WriteAsync("application/json", OverviewJson.Of(overview)).ConfigureAwait(false);
+    }
+
+    public static Task WritePageAsync(DashboardRequest request)
+    {
+        request.Node.Monitor.Shared.Use(); // start monitoring now, so that data is ready when the page requests it
+        return request.WritePageAsync("overview");
     }
 
     /// <summary>Wraps a handler with the access check.</summary>
-    public RequestDelegate Guarded(Func<HttpContext, SharedWatcher, Task> handler) => async context =>
+    public RequestDelegate Guard(Func<DashboardRequest, Task> handler) => DashboardRequest.Handle(key, async request =>
     {
-        (context.Response.Headers.CacheControl, context.Response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
-        if (await _guard.CheckAsync(context).ConfigureAwait(false) is { } refusal)
-        {
-            await RefuseAsync(context, StatusCodes.Status403Forbidden, refusal).ConfigureAwait(false);
-            return;
-        }
-
-        try
-        {
-            await handler(context, context.RequestServices.GetRequiredKeyedService<Network>(key).Monitor.Shared).ConfigureAwait(false);
-        }
-        catch (NetworkClosedException)
-        {
-            if (!context.Response.HasStarted)
-                await RefuseAsync(context, StatusCodes.Status503ServiceUnavailable, "The node has stopped.").ConfigureAwait(false);
-        }
-    };
-
-    public async Task WritePageAsync(HttpContext context, SharedWatcher shared)
-    {
-        shared.Use(); // start monitoring now, so that data is ready when the page requests it
-        context.Response.ContentType = "text/html; charset=utf-8";
-        (context.Response.Headers.ContentSecurityPolicy, context.Response.Headers["Referrer-Policy"]) = (_page.Policy, "no-referrer");
-        await context.Response.Body.WriteAsync(_page.Bytes, context.RequestAborted).ConfigureAwait(false);
-    }
+        if (await _guard.CheckAsync(request.Context).ConfigureAwait(false) is { } refusal)
+            throw new BadHttpRequestException(refusal, StatusCodes.Status403Forbidden);
+        if (request.Context.GetEndpoint()?.Metadata.GetMetadata<DashboardSource>() is { IsDevelopmentOnly: true } source && !source.IsAvailable(request.Context))
+            throw new BadHttpRequestException("Application data is available only through MapMosaikJobs and MapMosaikData.", StatusCodes.Status403Forbidden);
+        await handler(request).ConfigureAwait(false);
+    });
 
     /// <summary>Sends one event per update until the browser disconnects or the host begins to stop.</summary>
-    public async Task StreamEventsAsync(HttpContext context, SharedWatcher shared)
+    public async Task StreamEventsAsync(DashboardRequest request)
     {
+        var (context, shared) = (request.Context, request.Node.Monitor.Shared);
         var stopping = context.RequestServices.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         try
         {
             if (Interlocked.Increment(ref _openStreams) > DashboardPage.MaxOpen)
-            {
-                await RefuseAsync(context, StatusCodes.Status503ServiceUnavailable, "Too many dashboards are open. Close one and try again.").ConfigureAwait(false);
-                return;
-            }
+                throw new BadHttpRequestException("Too many dashboards are open. Close one and try again.", StatusCodes.Status503ServiceUnavailable);
 
             var watcher = shared.Use();
             var feed = new DashboardFeed(watcher.History);
@@ -85,11 +67,5 @@ internal sealed class DashboardEndpoints(string? key)
         {
             Interlocked.Decrement(ref _openStreams);
         }
-    }
-
-    private static Task RefuseAsync(HttpContext context, int status, string text)
-    {
-        (context.Response.StatusCode, context.Response.ContentType) = (status, "text/plain; charset=utf-8");
-        return context.Response.WriteAsync(text + "\n", context.RequestAborted);
     }
 }

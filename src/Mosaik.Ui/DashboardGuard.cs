@@ -20,7 +20,28 @@ internal sealed partial class DashboardGuard
 
     private int _hasWarned;
 
-    /// <summary>Returns the reason why the request is refused, or null if it is allowed.</summary>
+    public static bool IsLocalDevelopment(HttpContext context) => context.RequestServices.GetService<IHostEnvironment>()?.IsDevelopment() == true && IsLocal(context);
+
+    /// <summary>Refuses a request for application data unless the route has an authorization rule or the request comes from a local developer.</summary>
+    public static void RequireDataAccess(HttpContext context, string method)
+    {
+        var metadata = context.GetEndpoint()?.Metadata;
+        if ((metadata?.GetMetadata<IAuthorizeData>() is null || metadata.GetMetadata<IAllowAnonymous>() is not null) && !IsLocalDevelopment(context))
+            throw new BadHttpRequestException($"Application data requires authorization. Add RequireAuthorization to {method}, without AllowAnonymous.", StatusCodes.Status403Forbidden);
+    }
+
+    /// <summary>Prevents cross-site request forgery. Browsers send <c>Sec-Fetch-Site</c> over HTTPS, and <c>Origin</c> with every POST.</summary>
+    /// <remarks>Unlike an antiforgery token, these headers need no shared key, so any replica behind a load balancer can check them.</remarks>
+    public static void RequireSameOrigin(HttpRequest request)
+    {
+        var isSameOrigin = request.Headers["Sec-Fetch-Site"].FirstOrDefault() is { } site
+            ? site == "same-origin"
+            : Uri.TryCreate(request.Headers.Origin, UriKind.Absolute, out var origin) && string.Equals(origin.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase);
+        if (!isSameOrigin)
+            throw new BadHttpRequestException("The request did not come from the dashboard. Use 'mosaik jobs' in scripts.", StatusCodes.Status403Forbidden);
+    }
+
+    /// <summary>Returns the reason why a request for the cluster's status is refused, or null if the request is allowed.</summary>
     public async Task<string?> CheckAsync(HttpContext context)
     {
         // ASP.NET Core refuses to run an endpoint with authorization metadata unless the authorization middleware has checked the request.

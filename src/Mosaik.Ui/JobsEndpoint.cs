@@ -1,59 +1,102 @@
-using System.Globalization;
 using Microsoft.AspNetCore.Http;
-using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Collections.Driver;
+using Mosaik.Jobs;
 using Mosaik.Jobs.Driver;
 using Mosaik.Jobs.Protocol;
-using Mosaik.Primitives;
+using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Ui;
 
-/// <summary>Handles HTTP requests for the jobs page, which shows work queues and lets operators requeue or remove dead letters.</summary>
-/// <param name="key">The service key of the node.</param>
-internal sealed class JobsEndpoint(string? key)
+/// <summary>Serves jobs and schedules to the dashboard. All reads are local, so they need no quorum and activate no feature level.</summary>
+internal static class JobsEndpoint
 {
-    public async Task HandleAsync(HttpContext context)
+    private const int PageRows = 50, PreviewLength = 300, MaxPreviewBytes = 64 * 1024, MaxTokenLength = 4096;
+
+    public static async Task HandleAsync(DashboardRequest request)
     {
-        var (request, response) = (context.Request, context.Response);
-        (response.Headers.CacheControl, response.Headers.XContentTypeOptions) = ("no-store", "nosniff");
-
-        // Use "same-origin" because, with "no-referrer", browsers send "Origin: null" with form posts, which IsSameOrigin would reject.
-        (response.Headers.ContentSecurityPolicy, response.Headers["Referrer-Policy"]) = (DataPage.Policy, "same-origin");
-        var queues = context.RequestServices.GetRequiredKeyedService<Network>(key).Jobs.Opened;
-        var queue = queues.Find(open => open.Name == (request.Query["queue"].FirstOrDefault() ?? open.Name));
-        (response.StatusCode, var body) =
-            !DataEndpoint.IsAuthorized(context.GetEndpoint())
-                ? (StatusCodes.Status403Forbidden, "The jobs page requires authorization. Add RequireAuthorization to MapMosaikJobs, without AllowAnonymous.")
-            : queue is null ? (StatusCodes.Status404NotFound, "This replica has no such work queue. Register it with AddWorkQueue.")
-            : HttpMethods.IsPost(request.Method) ? await OperateAsync(context, queue).ConfigureAwait(false)
-            : (StatusCodes.Status200OK, new JobsPage(queue).Render(queues.Select(static open => open.Name)));
-        response.ContentType = response.StatusCode == StatusCodes.Status200OK ? "text/html; charset=utf-8" : "text/plain; charset=utf-8";
-        await response.WriteAsync(body + "\n", context.RequestAborted).ConfigureAwait(false);
-    }
-
-    /// <summary>Prevents cross-site request forgery. Browsers send <c>Sec-Fetch-Site</c> over HTTPS, and <c>Origin</c> with every POST.</summary>
-    private static bool IsSameOrigin(HttpRequest request) => request.Headers["Sec-Fetch-Site"].FirstOrDefault() is { } site
-        ? site == "same-origin"
-        : Uri.TryCreate(request.Headers.Origin, UriKind.Absolute, out var origin) && string.Equals(origin.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase);
-
-    private static async Task<(int Status, string Body)> OperateAsync(HttpContext context, JobDriver queue)
-    {
-        if (!IsSameOrigin(context.Request))
-            return (StatusCodes.Status403Forbidden, "The request did not come from the jobs page. Use 'mosaik jobs' in scripts.");
-        var query = context.Request.Query;
-        var (action, group) = (query["action"].FirstOrDefault(), query["group"].FirstOrDefault() ?? "");
-        if (action is not ("requeue" or "remove") || (group.Length > 0 && !JobText.Fits(group, JobLimits.NameLength))
-            || !long.TryParse(query["job"], NumberStyles.None, CultureInfo.InvariantCulture, out var number))
-            return (StatusCodes.Status400BadRequest, "The request must have an action (requeue or remove), a consumer group and a job number.");
+        DashboardGuard.RequireDataAccess(request.Context, "MapMosaikJobs");
+        var name = request.GetText("queue");
+        var queues = request.Node.Jobs.Opened.FindAll(queue => name is null || queue.Name == name);
         try
         {
-            await queue.OperateAsync(new Operation(action == "requeue" ? Verb.Requeue : Verb.Remove, group, number, ""), context.RequestAborted).ConfigureAwait(false);
+            await (request.GetText("view") switch
+            {
+                _ when HttpMethods.IsPost(request.Context.Request.Method) => JobActions.HandleAsync(request, GetQueue()),
+                null => name is null || queues.Count > 0 ? request.WritePageAsync("jobs") : throw CreateNotFound(),
+                "queues" => request.WriteAsync(new JsonTree().AddList("queues", queues.Select(Describe))),
+                "jobs" => request.WriteAsync(ListJobs(request, GetQueue())),
+                "job" => request.WriteAsync(FindJob(request, GetQueue())),
+                "schedules" => request.WriteAsync(ListSchedules(request, queues)),
+                _ => throw new BadHttpRequestException("This replica does not know the requested view. Reload the page."),
+            }).ConfigureAwait(false);
         }
-        catch (Exception error) when (error is MosaikException or ObjectDisposedException)
+        catch (Exception error) when (error is ArgumentException or (InvalidOperationException and not ObjectDisposedException))
         {
-            return (StatusCodes.Status503ServiceUnavailable, error.Message);
+            // The queue validates continuation tokens, states and names, and its messages are written for users.
+            throw new BadHttpRequestException(error.Message, error);
         }
 
-        context.Response.Headers.Location = JobsPage.AddressOf(queue.Name);
-        return (StatusCodes.Status303SeeOther, "");
+        JobDriver GetQueue() => queues.FirstOrDefault() ?? throw CreateNotFound();
+
+        static BadHttpRequestException CreateNotFound() => new("This replica has no such work queue. Register it with AddWorkQueue.", StatusCodes.Status404NotFound);
     }
+
+    public static JobState? GetState(DashboardRequest request) => request.GetText("state") is not { } name ? null
+        : Enum.GetNames<JobState>().Contains(name, StringComparer.Ordinal) ? Enum.Parse<JobState>(name)
+        : throw new BadHttpRequestException($"The parameter 'state' must be one of {string.Join(", ", Enum.GetNames<JobState>())}.");
+
+    private static JsonTree ListJobs(DashboardRequest request, JobDriver queue)
+    {
+        var state = GetState(request) ?? JobState.Waiting;
+        var page = queue.GetJobs(state, request.GetText("group"), PageRows, request.GetText("after", MaxTokenLength));
+        return Describe(queue).Add("state", state.ToString()).Add("next", page.ContinuationToken).AddList("rows", page.Jobs.Select(job => Describe(job)
+            .Add("error", JobText.Shorten(job.LastError ?? "", PreviewLength))
+            .Add("payload", job.Payload.Length > MaxPreviewBytes ? "…" : JobText.Shorten(FormatPayload(queue, job), PreviewLength))));
+    }
+
+    private static JsonTree FindJob(DashboardRequest request, JobDriver queue)
+    {
+        var (id, number, group) = (request.GetText("id"), request.GetNumber("job"), request.GetText("group"));
+        var job = number is { } known ? queue.Read(table => JobQueries.FindCopies(table, known).FirstOrDefault(copy => group is null || copy.ConsumerGroup == group))
+            : id is not null ? queue.Read(table => JobQueries.FindStatus(table, id))
+            : throw new BadHttpRequestException("The request must have the parameter 'job' or 'id'.");
+        return job is null ? Describe(queue) : Describe(queue).Add("job", Describe(job)
+            .Add("error", job.LastError).Add("payload", ItemTable.Shorten(FormatPayload(queue, job))).Add("bytes", job.Payload.Length).Add("orderingKey", job.Key)
+            .AddList("headers", job.Headers.Select(static header => new JsonTree().Add("name", header.Key).Add("value", header.Value))));
+    }
+
+    private static JsonTree ListSchedules(DashboardRequest request, List<JobDriver> queues)
+    {
+        var (search, start) = (request.GetText("search") ?? "", int.CreateSaturating(request.GetNumber("from") ?? 0));
+        var rows = queues.SelectMany(static queue => queue.Schedules.List(), static (queue, schedule) => (Queue: queue, Schedule: schedule))
+            .Where(row => row.Schedule.Name.Contains(search, StringComparison.OrdinalIgnoreCase)).ToList();
+        return new JsonTree().Add("count", rows.Count).Add("from", start).Add("pageSize", PageRows).Add("isOffline", queues.Exists(IsOffline))
+            .AddList("rows", rows.Skip(start).Take(PageRows).Select(static row => Describe(row.Queue, row.Schedule)));
+    }
+
+    private static bool IsOffline(JobDriver queue) => !queue.Group.IsOnline || queue.Read(static table => table.IsUnloaded);
+
+    // A job that has left the queue has no consumer group and no payload.
+    private static string FormatPayload(JobDriver queue, JobStatus job) => job.ConsumerGroup is null ? "" : ItemTable.TextOf(queue.PayloadForm, job.Payload.ToArray());
+
+    private static JsonTree Describe(JobDriver queue)
+    {
+        var statistics = queue.GetStatistics();
+        return new JsonTree().Add("name", queue.Name).Add("isOffline", IsOffline(queue)).Add("level", queue.Read(static table => table.Level))
+            .Add("isPaused", statistics.IsPaused).Add("concurrencyLimit", statistics.ConcurrencyLimit).Add("bytes", statistics.Bytes).Add("maxBytes", statistics.MaxBytes)
+            .AddList("groups", statistics.ConsumerGroups.Select(Describe));
+    }
+
+    private static JsonTree Describe(ConsumerGroupStatistics group) => new JsonTree()
+        .Add("name", group.Name).Add("isPaused", group.IsPaused).Add("workers", group.Workers).Add("oldest", group.OldestAge.TotalMilliseconds)
+        .Add("waiting", group.Waiting).Add("delayed", group.Delayed).Add("running", group.Running).Add("dead", group.DeadLetters)
+        .Add("enqueued", group.Enqueued).Add("completed", group.Completed).Add("failed", group.Failed);
+
+    private static JsonTree Describe(JobStatus job) => new JsonTree()
+        .Add("number", job.Number).Add("state", job.State.ToString()).Add("group", job.ConsumerGroup).Add("id", job.Id)
+        .Add("attempts", job.Attempts).Add("time", job.Time).Add("node", job.Node);
+
+    private static JsonTree Describe(JobDriver queue, JobSchedule schedule) => new JsonTree()
+        .Add("queue", queue.Name).Add("level", queue.Read(static table => table.Level)).Add("name", schedule.Name).Add("cron", schedule.Cron).Add("zone", schedule.TimeZone)
+        .Add("isPaused", schedule.IsPaused).Add("isDeclared", schedule.IsDeclared).Add("lastRun", schedule.LastRun).Add("nextRun", schedule.NextRun);
 }

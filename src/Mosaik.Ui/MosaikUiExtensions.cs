@@ -1,7 +1,9 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Mosaik;
+using Mosaik.Monitoring.Driver;
 using Mosaik.Ui;
 
 // The namespace deliberately differs from the folder, so that web applications need no additional using directive.
@@ -14,34 +16,46 @@ public static class MosaikUiExtensions
 {
     /// <summary>Maps a dashboard that shows the health of the application's network and suggests fixes for its problems.</summary>
     /// <remarks>
-    /// <para>The dashboard is read-only. It shows names, addresses and statistics, but never application data. With
-    /// <c>RequireAuthorization</c> or a fallback policy, authorized users can open it. With <c>AllowAnonymous</c>, everyone can. Otherwise
-    /// the dashboard responds with 403. The one exception is the Development environment, which allows local, unproxied requests to
-    /// <c>localhost</c>.</para> <para>The node monitors the network from the first request until ten minutes after the last request.</para>
+    /// <para>This route shows names, addresses and statistics. With <c>RequireAuthorization</c> or a fallback policy, authorized users can
+    /// open it. With <c>AllowAnonymous</c>, everyone can. Otherwise the route responds with 403. <see cref="MapMosaikJobs"/> and
+    /// <see cref="MapMosaikData"/> add application data to the same dashboard, each with its own authorization rule.</para>
+    /// <para>In the Development environment, local, unproxied requests to <c>localhost</c> need no authorization, and this call alone gives
+    /// them access to all jobs and collections.</para>
+    /// <para>The node monitors the network from the first request until ten minutes after the last request.</para>
     /// </remarks>
     /// <example>
     /// <code>app.MapMosaikUi("/mosaik").RequireAuthorization("operators");</code>
     /// </example>
     /// <param name="endpoints">The application. Its services must include a <see cref="Network"/>.</param>
-    /// <param name="pattern">The path of the dashboard. The endpoints <c>events</c> and <c>state.json</c> are mapped below this path.</param>
+    /// <param name="pattern">The path of the dashboard. Further endpoints, such as <c>state.json</c>, are mapped below this path.</param>
     /// <param name="key">The key that was passed to <c>AddKeyedMosaik</c>, or null for the node that <c>AddMosaik</c> registered.</param>
-    /// <returns>A builder whose conventions, such as authorization, apply to all three endpoints.</returns>
+    /// <returns>A builder whose conventions, such as authorization, apply to all of these endpoints.</returns>
     /// <exception cref="InvalidOperationException">No node is registered with <paramref name="key"/>.</exception>
     public static IEndpointConventionBuilder MapMosaikUi(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik", string? key = null)
     {
         RequireNode(endpoints, pattern, key, nameof(MapMosaikUi));
-        var (group, page) = (endpoints.MapGroup(pattern), new DashboardEndpoints(key));
-        group.MapGet("/", page.Guarded(page.WritePageAsync));
-        group.MapGet("/events", page.Guarded(page.StreamEventsAsync));
-        group.MapGet("/state.json", page.Guarded(DashboardEndpoints.WriteStateAsync));
+        var (group, status) = (endpoints.MapGroup(pattern), new DashboardEndpoints(key));
+        group.MapGet("/", status.Guard(DashboardEndpoints.WritePageAsync));
+        group.MapGet("/state.json", status.Guard(DashboardEndpoints.WriteStateAsync));
+        group.MapGet("/events", status.Guard(status.StreamEventsAsync)).WithMetadata(new DashboardSource("status", key));
+        group.MapGet("/backups.json", status.Guard(new BackupsEndpoint().HandleAsync)).WithMetadata(new DashboardSource("backups", key));
+        if (endpoints.ServiceProvider.GetService<IHostEnvironment>()?.IsDevelopment() == true)
+        {
+            group.MapGet("/data.json", status.Guard(new DataEndpoint(exposed: null).HandleAsync)).WithMetadata(new DashboardSource("data", key, IsDevelopmentOnly: true));
+            group.MapMethods("/jobs.json", ["GET", "POST"], status.Guard(JobsEndpoint.HandleAsync)).WithMetadata(new DashboardSource("jobs", key, IsDevelopmentOnly: true));
+        }
+
+        // A route group does not reveal its prefix, so the address of a dashboard inside a group is unknown.
+        if (endpoints is not RouteGroupBuilder && endpoints.ServiceProvider.GetService<IHostApplicationLifetime>() is { } application)
+            new DashboardRoute(key, "/" + pattern.Trim('/')).Register(application);
         return group;
     }
 
-    /// <summary>Maps a read-only data browser with search and paging for some of the node's collections.</summary>
+    /// <summary>Adds a read-only data browser for some of the node's collections to the dashboard.</summary>
     /// <remarks>
-    /// The data browser shows keys and values, so it responds with 403 unless you add <c>RequireAuthorization</c>, even in the Development
-    /// environment. It reads the node's local copy of each collection, so the collection must be open on the node.
+    /// The data browser shows keys and values, so it responds with 403 unless you add <c>RequireAuthorization</c>. Local requests in the
+    /// Development environment are exempt. The browser reads the node's local copy, so each collection must be open on the node.
     /// </remarks>
     /// <example>
     /// <code>app.MapMosaikData("/mosaik/data", ["customers", "stock"]).RequireAuthorization("operators");</code>
@@ -60,17 +74,14 @@ public static class MosaikUiExtensions
         ArgumentNullException.ThrowIfNull(collections);
         string[] names = [.. collections];
         return names.Length > 0 && !Array.Exists(names, string.IsNullOrEmpty)
-            ? endpoints.MapGet(pattern, new DataEndpoint(names, key).HandleAsync)
+            ? endpoints.MapGet(pattern, DashboardRequest.Handle(key, new DataEndpoint(names).HandleAsync)).WithMetadata(new DashboardSource("data", key))
             : throw new ArgumentException("Name at least one collection, and use no empty name.", nameof(collections));
     }
 
-    /// <summary>
-    /// Maps a page that shows the backlog, running jobs and dead letters of the node's work queues. Operators can use the page to requeue
-    /// and remove dead letters.
-    /// </summary>
+    /// <summary>Adds the jobs and schedules of the node's work queues to the dashboard, with actions such as requeue, cancel and pause.</summary>
     /// <remarks>
-    /// The page shows job payloads, so it responds with 403 unless you add <c>RequireAuthorization</c>, even in the Development
-    /// environment.
+    /// The route shows job payloads, so it responds with 403 unless you add <c>RequireAuthorization</c>. Local requests in the Development
+    /// environment are exempt.
     /// </remarks>
     /// <example>
     /// <code>app.MapMosaikJobs("/mosaik/jobs").RequireAuthorization("operators");</code>
@@ -84,7 +95,7 @@ public static class MosaikUiExtensions
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern = "/mosaik/jobs", string? key = null)
     {
         RequireNode(endpoints, pattern, key, nameof(MapMosaikJobs));
-        return endpoints.MapMethods(pattern, ["GET", "POST"], new JobsEndpoint(key).HandleAsync);
+        return endpoints.MapMethods(pattern, ["GET", "POST"], DashboardRequest.Handle(key, JobsEndpoint.HandleAsync)).WithMetadata(new DashboardSource("jobs", key));
     }
 
     private static void RequireNode(IEndpointRouteBuilder endpoints, string pattern, string? key, string method)

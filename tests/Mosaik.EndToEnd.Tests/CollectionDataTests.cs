@@ -73,7 +73,7 @@ public sealed class CollectionDataTests : IAsyncLifetime
         Assert.NotNull((await target.GetAsync(new("z", 0)))?.ExpiresAt);
         Assert.Equal(Rows, (await SucceedAsync("table", "export", "target", "-", "--prefix", "x")).Output);
         Assert.Equal("[1]\n", await PrintAsync("table", "get", "target", """{"Site":"x","Shelf":10}"""));
-        var (browser, state) = Assert.NotNull(Node.Collections.Browse("target"));
+        var (browser, state, _) = Assert.NotNull(Node.Collections.Browse("target"));
         Assert.Equal("[3]", Assert.Single(browser.Read(state, 0, "-2").Rows).Cells[1]);
 
         Assert.Equal(0, (await ToolCall.RunAsync("group", "backup", "source", PathOf("backup"), "--data", PathOf("data"))).ExitCode);

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Http.Json;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.AspNetCore.Builder;
@@ -23,7 +24,7 @@ public sealed class DataBrowserTests
     [InlineData("/data?collection=hidden", HttpStatusCode.NotFound)]
     [InlineData("/data?collection=misspelled", HttpStatusCode.NotFound)]
     [InlineData("/data?from=-1", HttpStatusCode.BadRequest)]
-    [InlineData("/data?from=2147483647", HttpStatusCode.OK)]
+    [InlineData("/data?view=items&collection=people&from=2147483647", HttpStatusCode.OK)]
     public async Task It_needs_authorization_and_shows_only_named_collections(string path, HttpStatusCode expected)
     {
         await using var app = await StartAsync();
@@ -46,41 +47,38 @@ public sealed class DataBrowserTests
         var first = await GetAsync(app, "");
         var searched = await GetAsync(app, $"search={last.ToUpperInvariant()}");
 
-        Assert.Equal(ItemTable.PageRows, first.Split("<tr><td>").Length - 1);
-        Assert.Contains($$"""{"Name":"{{top.Name}}","Points":{{top.Points}}}""", WebUtility.HtmlDecode(first), StringComparison.Ordinal);
-        Assert.Contains("from=50\">Next", first, StringComparison.Ordinal);
-        Assert.Contains("<tr><td>50</td>", await GetAsync(app, "from=50"), StringComparison.Ordinal);
-        Assert.Contains("from=20000\">Continue the search", searched, StringComparison.Ordinal);
-        Assert.DoesNotContain(last, searched, StringComparison.Ordinal);
-        Assert.Contains(last, await GetAsync(app, $"search={last.ToUpperInvariant()}&from=20000"), StringComparison.Ordinal);
+        Assert.Equal(ItemTable.PageRows, first.Rows.Length);
+        Assert.Equal($$"""{"Name":"{{top.Name}}","Points":{{top.Points}}}""", first.Rows[0].Cells[1]);
+        Assert.Equal(50, first.Next);
+        Assert.Equal(50, (await GetAsync(app, "from=50")).Rows[0].Position);
+        Assert.Equal(20_000, searched.Next);
+        Assert.Empty(searched.Rows);
+        Assert.Contains(last, Assert.Single((await GetAsync(app, $"search={last.ToUpperInvariant()}&from=20000")).Rows).Cells[1], StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task Keys_values_and_the_search_term_are_html_escaped()
+    public async Task A_long_value_is_shortened_but_searched_completely()
     {
-        const string Markup = "\"><b>x</b>";
         await using var app = await StartAsync();
-        await app.Services.GetRequiredService<Map<string, Person>>().SetAsync(Markup, new Person(Markup + new string('y', 5000), 1), TestContext.Current.CancellationToken);
+        var person = new Person(new string('y', ItemTable.MaxCellLength) + "end", 1);
+        await app.Services.GetRequiredService<Map<string, Person>>().SetAsync("key", person, TestContext.Current.CancellationToken);
 
-        var page = await GetAsync(app, $"collection=json&search={Uri.EscapeDataString(Markup)}");
-
-        Assert.DoesNotContain("<b>", page, StringComparison.Ordinal);
-        Assert.Equal(3, page.Split("&lt;b&gt;x").Length - 1);
-        Assert.Contains("yyy…</td>", page, StringComparison.Ordinal);
+        Assert.EndsWith("yyy…", Assert.Single((await GetAsync(app, "search=end", "json")).Rows).Cells[1], StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task The_policy_allows_the_style_of_the_page_and_no_script()
+    public async Task The_policy_allows_only_the_style_and_the_script_of_the_page()
     {
         await using var app = await StartAsync();
         using var client = app.GetTestClient();
-        using var response = await client.GetAsync(new Uri("/data?collection=misspelled", UriKind.Relative), TestContext.Current.CancellationToken);
+        using var response = await client.GetAsync(new Uri("/data", UriKind.Relative), TestContext.Current.CancellationToken);
 
-        var style = (await response.Content.ReadAsStringAsync(TestContext.Current.CancellationToken)).Split("<style>")[1].Split("</style>")[0];
-        var hash = Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(style)));
+        var page = await response.Content.ReadAsStringAsync(TestContext.Current.CancellationToken);
         Assert.Equal(
-            $"default-src 'none'; img-src data:; base-uri 'none'; frame-ancestors 'none'; form-action 'self'; style-src 'sha256-{hash}'",
+            $"default-src 'none'; img-src data:; base-uri 'none'; frame-ancestors 'none'; connect-src 'self'; form-action 'none'; script-src {Hash("script")}; style-src {Hash("style")}",
             response.Headers.GetValues("Content-Security-Policy").Single());
+
+        string Hash(string tag) => $"'sha256-{Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(page.Split($"<{tag}>")[1].Split($"</{tag}>")[0])))}'";
     }
 
     [Fact]
@@ -89,15 +87,16 @@ public sealed class DataBrowserTests
         await using var app = await StartAsync();
         await app.Services.GetRequiredService<PriorityQueue<int, string, bool>>().SetAsync(-7, "job", true, TestContext.Current.CancellationToken);
 
-        var page = WebUtility.HtmlDecode(await GetAsync(app, "collection=queue"));
+        var page = await GetAsync(app, "", "queue");
 
-        Assert.Contains("<th>priority</th><th>key</th><th>value</th></tr><tr><td>0</td><td>-7</td><td>\"job\"</td><td>true</td>", page, StringComparison.Ordinal);
+        Assert.Equal(["priority", "key", "value"], page.Columns);
+        Assert.Equal(["-7", "\"job\"", "true"], Assert.Single(page.Rows).Cells);
     }
 
-    private static async Task<string> GetAsync(WebApplication app, string query)
+    private static async Task<Page> GetAsync(WebApplication app, string query, string collection = "people")
     {
         using var client = app.GetTestClient();
-        return await client.GetStringAsync(new Uri($"/data?{query}", UriKind.Relative), TestContext.Current.CancellationToken);
+        return Assert.IsType<Page>(await client.GetFromJsonAsync<Page>($"/data?view=items&collection={collection}&{query}", TestContext.Current.CancellationToken));
     }
 
     private static async Task<WebApplication> StartAsync()
@@ -122,4 +121,8 @@ public sealed class DataBrowserTests
     }
 
     public sealed record Person(string Name, int Points);
+
+    public sealed record Page(string[] Columns, Row[] Rows, int? Next);
+
+    public sealed record Row(int Position, string[] Cells);
 }

@@ -5,17 +5,12 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
-import { chromium } from 'playwright-core';
+import { check, exitWithSummary, launchBrowser, openPage } from './support.mjs';
 
-const [net, tool, executablePath, pageFile, feedFile, shots] = process.argv.slice(2);
+const [net, tool, executablePath, feedFile, shots] = process.argv.slice(2);
 const Limit = 5, Patience = 60_000, Well = 'The network is healthy.', Markup = '<img src=x onerror=alert(1)>';
 const hosts = { ops: '10.71.0.1', ams: '10.71.0.2', fra: '10.71.0.3' }, running = new Map(), ports = new Map();
-let passed = 0, failed = 0, first;
-
-function check(isRight, what) {
-  console.log(`${isRight ? 'ok  ' : 'FAIL'}  ${what}`);
-  if (isRight) passed++; else failed++;
-}
+let first, pageHtml;
 
 // Started again, a node has the same key and port.
 function start(name, host, ...words) {
@@ -36,16 +31,16 @@ const split = state => ['ams', 'fra'].forEach(host => execFileSync('ip', ['-n', 
 const run = (...words) => new Promise(done => execFile('dotnet', [tool, ...words, '-n', 'shop', '-p', first, '--wait', '60s'], (error, output) => done([error?.code ?? 0, output])));
 
 async function says(page, sentence, what, limit = Limit, began = Date.now()) {
-  const came = await page.waitForFunction(text => document.getElementById('say').textContent === text, sentence, { timeout: Patience, polling: 100 }).then(() => true, () => false);
+  const came = await page.waitForFunction(text => document.getElementById('verdict')?.textContent === text, sentence, { timeout: Patience, polling: 100 }).then(() => true, () => false);
   const seconds = (Date.now() - began) / 1000;
-  check(came && seconds <= limit, `${what}: "${await page.textContent('#say')}" after ${seconds.toFixed(1)} s`);
+  check(came && seconds <= limit, `${what}: "${await page.textContent('#verdict')}" after ${seconds.toFixed(1)} s`);
   if (!came) throw new Error(`the page does not say "${sentence}"`);
 }
 
 // The cure is the right one, the terminal says the same, and nothing is wider than the window.
 async function examine(page, name, cure, code) {
-  const sentence = await page.textContent('#say');
-  if (cure) check((await page.textContent('#cases')).includes(cure), `${name}: the cure is "${cure}"`);
+  const sentence = await page.getAttribute('#health', 'title');
+  if (cure) check((await page.textContent('#problems')).includes(cure), `${name}: the cure is "${cure}"`);
   if (code !== undefined) {
     const [exit, output] = await run('status');
     check(exit === code && output.split('\n')[0] === sentence, `${name}: mosaik status ends with ${exit}: "${output.split('\n')[0]}"`);
@@ -60,16 +55,6 @@ async function examine(page, name, cure, code) {
   check(fits, `${name}: fits into 1400 and 400 pixels`);
 }
 
-async function open(browser, url, faults) {
-  const page = await browser.newPage({ viewport: { width: 1400, height: 900 } });
-  page.on('request', request => request.url().startsWith(url) || request.url().startsWith('data:') || faults.push('asks ' + request.url()));
-  page.on('pageerror', error => faults.push(error.stack));
-  page.on('console', message => /Content Security Policy/.test(message.text()) && faults.push(message.text()));
-  page.on('dialog', dialog => { faults.push('a name has run as a script'); dialog.dismiss(); });
-  await page.goto(url);
-  return page;
-}
-
 async function realNetwork(browser, faults) {
   first = await startVoter('orders-1', 'ams');
   await Promise.all([startVoter('orders-2', 'fra'), startVoter('orders-3', 'ams')]);
@@ -81,12 +66,18 @@ async function realNetwork(browser, faults) {
   prices.stdin.on('error', () => {}); // it is killed at the end
   const writing = setInterval(() => prices.stdin.writableLength < 1e6 && prices.stdin.write(line.repeat(5)), 50).unref();
   const [url] = await once(createInterface(start('ops-laptop', 'ops', 'ui').stdout), 'line');
-  const page = await open(browser, url, faults);
-  await page.waitForFunction(() => /^6 nodes are up/.test(document.getElementById('sum').textContent) && /3 of 3/.test(document.getElementById('groups').textContent), null, { timeout: Patience });
+  const page = await openPage(browser, url, faults);
+  pageHtml = await (await fetch(url)).text();
+  await page.locator('#summary', { hasText: '6 nodes are up' }).waitFor();
+  await page.click('nav >> text=Data');
+  await page.locator('#group-list', { hasText: '3 of 3' }).waitFor();
+  await page.click('#health');
   await run('map', 'set', 'carts', 'apple', '1', '--safety', 'majority:3');
   await says(page, Well, 'at the start', Infinity);
   await examine(page, 'well', null, 0);
-  check((await page.textContent('#nodes')).includes(Markup) && await page.locator('img').count() === 0, 'a tag with markup is text');
+  await page.click('nav >> text=Nodes');
+  check((await page.textContent('#node-list')).includes(Markup) && await page.locator('img').count() === 0, 'a tag with markup is text');
+  await page.click('#health');
 
   await kill('orders-2');
   await says(page, 'orders-2 does not answer.', 'a node is killed');
@@ -119,17 +110,19 @@ async function realNetwork(browser, faults) {
   await Promise.all([startVoter('orders-2', 'fra'), startVoter('orders-3', 'ams')]);
   await says(page, Well, 'they run again');
 
-  await page.setViewportSize({ width: 400, height: 900 });
-  check(await page.evaluate(() => {
-    document.querySelector('#streams .name').textContent = 'broadcast/signalr/1/NotificationsHub';
-    return document.documentElement.scrollWidth <= innerWidth;
-  }), 'a long stream name fits into 400 pixels');
-  await page.setViewportSize({ width: 1400, height: 900 });
+  await page.click('.events a >> text=orders-2');
+  await page.click('#node-list .toggle');
+  check(await page.locator('#node-list .name').count() === 1 && (await page.textContent('.details')).includes('carts'), 'a name links to its node');
+  await page.press('.matrix', 'ArrowRight');
+  check((await page.textContent('#connection')).includes('→'), 'the arrow keys select a connection');
 
-  await page.click('#groups .name');
-  await page.click('#log .ref >> text=orders-2');
-  check(await page.locator('#nodes .name').count() === 1 && (await page.textContent('#groups .more')).includes('orders-2: '), 'a name leads to all that has to do with it');
-  await page.keyboard.press('Escape');
+  await page.click('nav >> text=Streams');
+  await page.setViewportSize({ width: 400, height: 900 });
+  check(await page.locator('#stream-list .name b').evaluate(name => {
+    name.firstChild.data = 'broadcast/signalr/1/NotificationsHub';
+    return name.getBoundingClientRect().right <= innerWidth;
+  }), 'a long stream name fits into 400 pixels');
+  await page.click('#health');
   await kill('ops-laptop');
   await says(page, 'The dashboard has lost the connection to its server.', 'mosaik ui is killed');
   await page.close();
@@ -142,10 +135,10 @@ async function manyNodes(browser, faults) {
   let feed;
   const server = createServer((request, answer) => request.url === '/events'
     ? (feed = answer.writeHead(200, { 'Content-Type': 'text/event-stream' })).write(`data: ${messages[0]}\n\n`)
-    : answer.writeHead(200, { 'Content-Type': 'text/html' }).end(readFileSync(pageFile))).listen(0, '127.0.0.1');
+    : answer.writeHead(200, { 'Content-Type': 'text/html' }).end(pageHtml)).listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const page = await open(browser, `http://127.0.0.1:${server.address().port}/`, faults);
-  await page.waitForSelector('#nodes .name');
+  const page = await openPage(browser, `http://127.0.0.1:${server.address().port}/#nodes`, faults);
+  await page.waitForSelector('#node-list .name');
   await pause(2000);
   const [before, began] = [await used(), Date.now()];
   for (const message of messages.slice(1)) {
@@ -162,7 +155,7 @@ async function manyNodes(browser, faults) {
   server.close();
 }
 
-const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync'] });
+const browser = await launchBrowser(executablePath);
 for (const part of [realNetwork, manyNodes]) {
   const faults = [];
   await part(browser, faults).catch(error => faults.push(error.stack));
@@ -170,5 +163,4 @@ for (const part of [realNetwork, manyNodes]) {
   check(!faults.length, `no error, and no request to anybody else ${faults.join('\n')}`);
 }
 await browser.close();
-console.log(`${passed} passed, ${failed} failed`);
-process.exit(failed ? 1 : 0);
+exitWithSummary();

@@ -46,7 +46,7 @@ internal sealed class DashboardServer : IAsyncDisposable
         if (!DashboardPage.IsLoopback(exchange.Host))
             await exchange.RespondAsync("421 Misdirected Request", "text/plain", "Open the dashboard as localhost.\n"u8.ToArray(), "", cancellation).ConfigureAwait(false);
         else if (exchange.Path == "/")
-            await exchange.RespondAsync("200 OK", "text/html; charset=utf-8", _page.Bytes, headers, cancellation).ConfigureAwait(false);
+            await exchange.RespondAsync("200 OK", "text/html; charset=utf-8", Encoding.UTF8.GetBytes(_page.Html), headers, cancellation).ConfigureAwait(false);
         else if (exchange.Path == "/state.json")
             await exchange.RespondAsync("200 OK", "application/json", Encoding.UTF8.GetBytes(OverviewJson.Of(_watcher.Overview)), "", cancellation).ConfigureAwait(false);
         else if (exchange.Path == "/events")

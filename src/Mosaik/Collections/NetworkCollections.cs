@@ -59,9 +59,9 @@ public sealed partial class NetworkCollections
     /// have the same name, the target is returned.
     /// </summary>
     /// <exception cref="MosaikException">The collection cannot be read on this node.</exception>
-    internal (ItemTable Table, CollectionState State)? Browse(StoreId store) =>
+    internal (ItemTable Table, CollectionState State, bool IsOnline)? Browse(StoreId store) =>
         Services.List<CollectionInstance>().Where(open => open.StoreId == store).MaxBy(static open => open.Gate is not null) is { } instance
-            ? (instance.Table.Value, instance.Read())
+            ? (instance.Table.Value, instance.Read(), instance.Group.IsOnline)
             : null;
 
     /// <inheritdoc cref="ICustomMachine.CreateScratch"/>

@@ -18,8 +18,8 @@ public sealed class PageFeedTests
     [Fact]
     public void The_page_is_small_and_names_no_other_server()
     {
-        var page = File.ReadAllText(Repository.PathOf("src", "Mosaik.Ui", "page.html"));
-        Assert.InRange(page.Length, 1, 60_000);
+        var page = string.Concat(Directory.GetFiles(Repository.PathOf("src", "Mosaik.Ui", "Web")).Select(File.ReadAllText));
+        Assert.InRange(page.Length, 1, 100_000);
         Assert.DoesNotMatch("https?:|innerHTML|outerHTML|insertAdjacentHTML|document.write", page.Replace("'http://www.w3.org/2000/svg'", "", StringComparison.Ordinal));
     }
 

@@ -16,7 +16,7 @@ internal sealed class ItemTable(IReadOnlyList<(string Role, string TypeName, Pos
     public const int PageRows = 50;
 
     /// <summary>The maximum displayed length of a cell. Searches still use the full text.</summary>
-    public const int MaxCellLength = 2000;
+    public const int MaxCellLength = 20_000;
 
     /// <summary>
     /// The maximum number of items examined for one page. Together with the byte limit below, it keeps a search from overloading the node.
@@ -51,8 +51,8 @@ internal sealed class ItemTable(IReadOnlyList<(string Role, string TypeName, Pos
         return (rows, position < state.Items.Count ? position : null);
     }
 
-    private static string TextOf(JsonForm form, byte[] bytes) => form.ToJson(bytes) ?? $"base64:{Convert.ToBase64String(bytes)}";
+    public static string TextOf(JsonForm form, byte[] bytes) => form.ToJson(bytes) ?? $"base64:{Convert.ToBase64String(bytes)}";
 
-    private static string Shorten(string cell) =>
+    public static string Shorten(string cell) =>
         cell.Length <= MaxCellLength ? cell : cell[..(char.IsHighSurrogate(cell[MaxCellLength - 1]) ? MaxCellLength - 1 : MaxCellLength)] + "…";
 }

@@ -13,26 +13,25 @@ internal sealed class DashboardPage
     /// <summary>The maximum number of dashboards that are connected at the same time.</summary>
     public const int MaxOpen = 48;
 
+    private const string ResourcePrefix = "Web/";
+
+    /// <summary>Joins the markup, the style sheet and the scripts into one document.</summary>
     /// <param name="owner">
-    /// The assembly that embeds <c>page.html</c>. The page is not embedded in the core library, so applications without a dashboard do not
-    /// ship it.
+    /// The assembly that embeds the files. The files are not embedded in the core library, so applications without a dashboard do not
+    /// ship them.
     /// </param>
     public DashboardPage(Assembly owner)
     {
-        using var reader = new StreamReader(owner.GetManifestResourceStream("page.html")!); // the resource is embedded
-        var text = reader.ReadToEnd().ReplaceLineEndings("\n"); // browsers normalize line endings before computing CSP hashes
-        Bytes = Encoding.UTF8.GetBytes(text);
-        Policy = PolicyOf(ContentOf(text, "style"), $"connect-src 'self'; form-action 'none'; script-src {HashOf(ContentOf(text, "script"))}");
+        var (style, script) = (ReadFiles(owner, ".css"), "'use strict';\n" + ReadFiles(owner, ".js"));
+        Html = ReadFiles(owner, ".html").Replace("<style>", "<style>" + style, StringComparison.Ordinal).Replace("<script>", "<script>" + script, StringComparison.Ordinal);
+        Policy = "default-src 'none'; img-src data:; base-uri 'none'; frame-ancestors 'none'; connect-src 'self'; form-action 'none'; "
+            + $"script-src {HashOf(script)}; style-src {HashOf(style)}";
     }
 
-    public byte[] Bytes { get; }
+    public string Html { get; }
 
     /// <summary>The page's Content-Security-Policy.</summary>
     public string Policy { get; }
-
-    /// <summary>Returns a Content-Security-Policy that allows only one inline style, inline images and the given directives.</summary>
-    public static string PolicyOf(string style, string directives) =>
-        $"default-src 'none'; img-src data:; base-uri 'none'; frame-ancestors 'none'; {directives}; style-src {HashOf(style)}";
 
     /// <summary>Whether the Host header is a loopback name. This check prevents DNS rebinding.</summary>
     /// <param name="host">The header, with or without a port.</param>
@@ -48,11 +47,12 @@ internal sealed class DashboardPage
 
     private static string HashOf(string content) => $"'sha256-{Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(content)))}'";
 
-    /// <summary>Returns the text inside the page's only element with the given tag.</summary>
-    private static string ContentOf(string page, string element)
-    {
-        var start = page.IndexOf($"<{element}>", StringComparison.Ordinal) + element.Length + 2;
-        var end = page.IndexOf($"</{element}>", StringComparison.Ordinal);
-        return page[start..end];
-    }
+    private static string ReadFiles(Assembly owner, string extension) => string.Concat(owner.GetManifestResourceNames()
+        .Where(name => name.StartsWith(ResourcePrefix, StringComparison.Ordinal) && name.EndsWith(extension, StringComparison.Ordinal))
+        .Order(StringComparer.Ordinal)
+        .Select(name =>
+        {
+            using var reader = new StreamReader(owner.GetManifestResourceStream(name)!); // the assembly has listed this name
+            return reader.ReadToEnd().ReplaceLineEndings("\n"); // browsers normalize line endings before computing CSP hashes
+        }));
 }

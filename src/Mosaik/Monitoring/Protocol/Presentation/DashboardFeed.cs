@@ -1,4 +1,5 @@
 using System.Globalization;
+using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
@@ -61,6 +62,8 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
 
     private static double? NullIfZero(double? number) => number > 0 ? number : null;
 
+    private static Usage? NullIfUnlimited(Usage? usage) => usage is { HasLimit: true } ? usage : null;
+
     private static JsonTree TreeOf(Problem problem) => new JsonTree()
         .Add("level", (int)problem.Level).Add("what", problem.Summary).Add("since", problem.Since)
         .Add("why", problem.Cause).Add("means", problem.Impact).Add("cure", problem.Fix);
@@ -70,27 +73,28 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
 
     private static JsonTree TreeOf(NodeView node, HealthAssessment health) => new JsonTree()
         .Add("id", node.Id.ToString(null, null)).Add("name", node.Name).Add("trouble", NullIfZero((int)health.LevelOf(node.Id)))
-        .AddJson("tags", JsonTree.List(node.Tags.Select(static tag => JsonTree.Text(tag.Name))))
+        .AddList("tags", node.Tags.Select(static tag => tag.Name))
         .Add("state", OverviewJson.NameOf(node.State)).Add("since", node.Outage?.Since).Add("why", node.Outage is { } outage ? Phrases.Reason(outage.Why) : null)
         .Add("zone", node.Zone).Add("address", node.Address).Add("path", OverviewJson.NameOf(node.Path)).Add("via", node.Path?.ToString())
         .Add("rtt", Rounded(node.Rtt?.TotalMilliseconds)).Add("started", node.Uptime is null ? null : node.StartedAt).Add("version", node.Version)
         .Add("cpu", node.CpuPercent is { } percent ? Math.Round(percent) : null).Add("memory", Rounded(node.Memory))
-        .Add("memoryQuota", node.Quotas?.Memory is { HasLimit: true } memory ? memory.Percent : null)
-        .Add("diskQuota", node.Quotas?.Disk is { HasLimit: true } disk ? disk.Percent : null);
+        .Add("memoryQuota", NullIfUnlimited(node.Quotas?.Memory)?.Percent).Add("memoryUsage", NullIfUnlimited(node.Quotas?.Memory)?.ToString())
+        .Add("diskQuota", NullIfUnlimited(node.Quotas?.Disk)?.Percent).Add("diskUsage", NullIfUnlimited(node.Quotas?.Disk)?.ToString())
+        .Add("memoryLimit", NullIfUnlimited(node.Quotas?.Memory)?.Limit);
 
     private static JsonTree TreeOf(GroupView group, HealthAssessment health, Dictionary<PeerId, string> keys) => new JsonTree()
         .Add("name", group.Name).Add("type", group.Type).Add("trouble", NullIfZero((int)health.LevelOf(group.Id)))
         .Add("leader", group.Leader is { } leader ? keys.GetValueOrDefault(leader) : null)
         .Add("voters", group.Quorum > 0 ? group.Present : null).Add("of", group.Quorum > 0 ? group.Size : null).Add("needed", NullIfZero(group.Quorum))
         .Add("writes", Rounded(group.Rate)).Add("writeMs", Rounded(group.WriteTime?.TotalMilliseconds)).Add("items", group.Items).Add("log", Rounded(NullIfZero(group.LogBytes)))
-        .Add("bytes", Rounded(NullIfZero(group.StateBytes)))
+        .Add("bytes", NullIfZero(group.StateBytes))
         .Add("members", JsonTree.Of(
             group.Members, member => keys[member.Node], static member => new JsonTree().Add("role", member.Role).Add("behind", Rounded(NullIfZero(member.Lag)))));
 
     private static JsonTree TreeOf(string queue, ConsumerGroupStatistics group) => new JsonTree()
         .Add("name", queue).Add("group", group.Name).Add("workers", group.Workers).Add("waiting", group.Waiting).Add("delayed", group.Delayed)
         .Add("running", group.Running).Add("dead", group.DeadLetters).Add("oldest", Rounded(NullIfZero(group.OldestAge.TotalMilliseconds)))
-        .Add("enqueued", Rounded(group.EnqueuedPerSecond)).Add("completed", Rounded(group.CompletedPerSecond));
+        .Add("enqueued", Rounded(group.EnqueuedPerSecond)).Add("completed", Rounded(group.CompletedPerSecond)).Add("failed", Rounded(group.FailedPerSecond));
 
     private static JsonTree TreeOf(StreamView stream, HealthAssessment health, Dictionary<PeerId, string> keys) => new JsonTree()
         .Add("name", stream.Name).Add("type", stream.Type).Add("trouble", NullIfZero((int)health.LevelOf(stream.Id)))

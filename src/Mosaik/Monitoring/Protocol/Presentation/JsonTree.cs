@@ -11,7 +11,8 @@ internal sealed class JsonTree
 {
     private readonly OrderedDictionary<string, object> _members = new(StringComparer.Ordinal); // each value is a JsonTree or raw JSON
 
-    public static string Text(string text) => $"\"{JsonEncodedText.Encode(text)}\"";
+    /// <summary>Encodes a string. The conversion to UTF-8 replaces unpaired surrogates, which the JSON encoder would reject.</summary>
+    public static string Text(string text) => $"\"{JsonEncodedText.Encode(Encoding.UTF8.GetBytes(text))}\"";
 
     public static string Number(double? number) => number is { } known && double.IsFinite(known) ? known.ToString("R", CultureInfo.InvariantCulture) : "null";
 
@@ -30,6 +31,12 @@ internal sealed class JsonTree
     public JsonTree Add(string name, double? number) => number is null ? this : AddJson(name, Number(number));
 
     public JsonTree Add(string name, DateTimeOffset? time) => Add(name, time?.ToUnixTimeMilliseconds());
+
+    public JsonTree Add(string name, bool flag) => flag ? AddJson(name, "true") : this;
+
+    public JsonTree AddList(string name, IEnumerable<string> texts) => AddJson(name, List(texts.Select(Text)));
+
+    public JsonTree AddList(string name, IEnumerable<JsonTree> trees) => AddJson(name, List(trees.Select(static tree => tree.ToString())));
 
     public JsonTree Add(string name, JsonTree tree)
     {
@@ -50,6 +57,8 @@ internal sealed class JsonTree
         Write(patch, before);
         return patch.ToString();
     }
+
+    public override string ToString() => PatchFrom(new JsonTree());
 
     private void Write(StringBuilder patch, JsonTree? before)
     {

@@ -1,0 +1,48 @@
+using Microsoft.AspNetCore.Http;
+using Mosaik.Groups.Backups.Driver;
+using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Monitoring.Protocol.Presentation;
+
+namespace Mosaik.Ui;
+
+/// <summary>Serves the status of the continuous backup and its restore points to the dashboard.</summary>
+internal sealed class BackupsEndpoint
+{
+    private int _isListing;
+
+    public async Task HandleAsync(DashboardRequest request)
+    {
+        var (groups, json) = (request.Node.Groups, new JsonTree());
+        if (groups.Context.Backup is { Destination: { } store } backup)
+        {
+            var status = backup.GetStatus(groups.Drivers);
+            json.Add("destination", status.Destination).Add("retention", status.Retention.TotalMilliseconds).Add("isEncrypted", status.IsEncrypted).AddList(
+                "groups", request.GetText("view") == "points" ? (await ListAsync(store, request.Aborted).ConfigureAwait(false)).Select(Describe) : status.Groups.Select(Describe));
+        }
+
+        await request.WriteAsync(json).ConfigureAwait(false);
+    }
+
+    private static JsonTree Describe(GroupBackupStatus group) => new JsonTree()
+        .Add("key", group.Id.ToString("S", null)).Add("name", group.Name).Add("lag", group.Lag?.TotalMilliseconds).Add("lastUpload", group.LastUpload)
+        .Add("error", group.Error).Add("exclusion", group.Exclusion);
+
+    private static JsonTree Describe(BackedUpGroup group) => new JsonTree()
+        .Add("key", group.Folder).Add("name", group.Name).Add("bytes", group.Bytes).AddList("problems", group.Problems.Select(static problem => problem.Message))
+        .AddList("ranges", group.Ranges.Select(static range => new JsonTree().Add("from", range.From).Add("to", range.To)));
+
+    /// <summary>Runs one listing at a time, because a listing reads the name of every object in the store.</summary>
+    private async Task<List<BackedUpGroup>> ListAsync(BackupReader store, CancellationToken cancellationToken)
+    {
+        if (Interlocked.Exchange(ref _isListing, 1) == 1)
+            throw new BadHttpRequestException("Another request is listing the backup store. Try again shortly.", StatusCodes.Status429TooManyRequests);
+        try
+        {
+            return await store.ListAsync(cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            Volatile.Write(ref _isListing, 0);
+        }
+    }
+}

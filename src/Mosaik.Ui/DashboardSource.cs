@@ -1,0 +1,41 @@
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.AspNetCore.Routing.Template;
+using Microsoft.Extensions.DependencyInjection;
+using Mosaik.Monitoring.Protocol.Presentation;
+
+namespace Mosaik.Ui;
+
+/// <summary>Endpoint metadata that marks a route from which the dashboard loads data.</summary>
+/// <remarks>
+/// Every route serves the same page, and the page requests each kind of data from the route that the application has mapped for that kind.
+/// A user who may see the cluster's status therefore gains no access to jobs or collections.
+/// </remarks>
+/// <param name="Kind">The kind of data: status, backups, jobs or data.</param>
+/// <param name="Key">The service key of the node.</param>
+/// <param name="IsDevelopmentOnly">Whether the route serves only local developers, and only if the application has mapped no route of this kind.</param>
+internal sealed record DashboardSource(string Kind, string? Key, bool IsDevelopmentOnly = false)
+{
+    /// <summary>Lists the paths of each kind. Paths below the requested page come first, because an application can map several dashboards.</summary>
+    public static JsonTree ListPaths(HttpContext context, string? key)
+    {
+        var (page, binders) = (new PathString(context.Request.Path.Value?.TrimEnd('/')), context.RequestServices.GetRequiredService<TemplateBinderFactory>());
+        var paths = new JsonTree().Add("path", page.ToUriComponent());
+        foreach (var kind in FindRoutes(context).Where(route => route.Source.Key == key && route.Source.IsAvailable(context)).GroupBy(static route => route.Source.Kind, StringComparer.Ordinal))
+            paths.AddList(kind.Key, kind.Select(route => BindPath(route.Endpoint)).OfType<string>().OrderBy(path => PathString.FromUriComponent(path).StartsWithSegments(page) ? path.Length : int.MaxValue));
+        return paths;
+
+        string? BindPath(RouteEndpoint endpoint)
+        {
+            var binder = binders.Create(endpoint.RoutePattern);
+            return binder.GetValues(context.Request.RouteValues, []) is { } values ? binder.BindValues(values.AcceptedValues) : null;
+        }
+    }
+
+    public bool IsAvailable(HttpContext context) =>
+        !IsDevelopmentOnly || (DashboardGuard.IsLocalDevelopment(context) && !FindRoutes(context).Any(route => route.Source == this with { IsDevelopmentOnly = false }));
+
+    private static IEnumerable<(RouteEndpoint Endpoint, DashboardSource Source)> FindRoutes(HttpContext context) =>
+        context.RequestServices.GetRequiredService<EndpointDataSource>().Endpoints.OfType<RouteEndpoint>()
+            .SelectMany(static endpoint => endpoint.Metadata.GetOrderedMetadata<DashboardSource>(), static (endpoint, source) => (endpoint, source));
+}

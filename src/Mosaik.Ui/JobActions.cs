@@ -1,0 +1,69 @@
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Mosaik.Jobs;
+using Mosaik.Jobs.Driver;
+using Mosaik.Jobs.Protocol;
+using Mosaik.Monitoring.Protocol.Presentation;
+
+namespace Mosaik.Ui;
+
+/// <summary>Performs an operator's action on a work queue, and reports what the action has changed.</summary>
+internal static partial class JobActions
+{
+    public static async Task HandleAsync(DashboardRequest request, JobDriver queue)
+    {
+        var context = request.Context;
+        DashboardGuard.RequireSameOrigin(context.Request);
+
+        // The action is logged first, because the action can take effect even if the request is aborted.
+        var logger = context.RequestServices.GetRequiredService<ILoggerFactory>().CreateLogger("Mosaik.Ui");
+        var (user, query) = (JsonTree.Text(context.User.Identity?.Name ?? ""), QueryString.Create(context.Request.Query).Value);
+        ActionRequested(logger, user, query);
+        var outcome = await PerformAsync(request, queue).ConfigureAwait(false);
+        if (request.GetText("view") is not null)
+            await request.WriteAsync(new JsonTree().Add("text", outcome)).ConfigureAwait(false);
+        else // the pages of earlier releases post a form and expect a redirect
+            (context.Response.StatusCode, context.Response.Headers.Location) = (StatusCodes.Status303SeeOther, $"?queue={Uri.EscapeDataString(queue.Name)}");
+    }
+
+    private static Task<string> PerformAsync(DashboardRequest request, JobDriver queue)
+    {
+        var (state, group, aborted) = (JobsEndpoint.GetState(request) ?? JobState.DeadLetter, request.GetText("group", JobLimits.NameLength), request.Aborted);
+        return request.GetText("action") switch
+        {
+            "requeue" => ChangeJobsAsync(queue.RequeueAsync, "Requeued"),
+            "remove" or "cancel" => ChangeJobsAsync(queue.RemoveAsync, state == JobState.DeadLetter ? "Deleted" : "Canceled"),
+            "run" => ChangeJobsAsync(queue.RequeueAsync, "Removed the delay of"),
+            "pause" => SetPausedAsync(isPaused: true),
+            "resume" => SetPausedAsync(isPaused: false),
+            "trigger-schedule" => ChangeScheduleAsync(queue.Schedules.TriggerAsync, "Triggered"),
+            "pause-schedule" => ChangeScheduleAsync(queue.Schedules.PauseAsync, "Paused"),
+            "resume-schedule" => ChangeScheduleAsync(queue.Schedules.ResumeAsync, "Resumed"),
+            "remove-schedule" => ChangeScheduleAsync(queue.Schedules.RemoveAsync, "Removed"),
+            _ => throw new BadHttpRequestException("This replica does not know the requested action. Reload the page."),
+        };
+
+        async Task<string> ChangeJobsAsync(Func<JobState, string?, long, CancellationToken, ValueTask<int>> change, string verb)
+        {
+            var number = request.GetNumber("job") ?? throw new BadHttpRequestException("The parameter 'job' must be a job number, or 0 for all jobs.");
+            var count = await change(state, group, number, aborted).ConfigureAwait(false);
+            return count > 0 ? FormattableString.Invariant($"{verb} {count:N0} {(count == 1 ? "job" : "jobs")}.") : "Nothing was changed, because no such job is in this state any longer.";
+        }
+
+        async Task<string> SetPausedAsync(bool isPaused)
+        {
+            await queue.SetPausedAsync(isPaused, group, aborted).ConfigureAwait(false);
+            return $"{(isPaused ? "Paused" : "Resumed")} the {(group is null ? "queue" : "consumer group")}.";
+        }
+
+        async Task<string> ChangeScheduleAsync(Func<string, CancellationToken, ValueTask<bool>> change, string verb)
+        {
+            var name = request.GetText("schedule") ?? throw new BadHttpRequestException("The parameter 'schedule' must name a schedule.");
+            return await change(name, aborted).ConfigureAwait(false) ? $"{verb} the schedule." : "Nothing was changed, because the schedule no longer exists.";
+        }
+    }
+
+    [LoggerMessage(9380, LogLevel.Information, "The dashboard user {User} requested an action on a work queue: {Query}")]
+    private static partial void ActionRequested(ILogger logger, string user, string? query);
+}

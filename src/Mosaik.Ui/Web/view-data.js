@@ -1,0 +1,97 @@
+// The groups and collections of the cluster, and the items of one collection. Items are not polled, because a search is expensive.
+
+const NOTABLE_MEMBER_LAG = 10;
+
+function getDataView() {
+  return route.collection && sources.data.length
+    ? { load: loadItems, render: page => page && renderItems(page), trail: [[route.collection]] }
+    : { load: loadCollections, render: renderGroups, hasFilter: true };
+}
+
+/** Returns the URL of each collection that the user may browse. An application can map several data routes with different policies. */
+async function loadCollections() {
+  const results = await Promise.allSettled(sources.data.map(async url => (await request(url, { view: 'collections' })).names.map(name => [name, url])));
+  if (results.length && results.every(result => result.reason)) throw results[0].reason;
+  return new Map(results.flatMap(result => result.value ?? []));
+}
+
+async function loadItems() {
+  const { collection, search, from } = route;
+  const url = sources.data.length > 1 && (await loadCollections()).get(collection) || sources.data[0];
+  return request(url, { view: 'items', collection, search, from });
+}
+
+function describeMember({ role, node, behind }) {
+  return [role !== '?' ? role : node.since ? 'no response' : 'no status report', behind && `, ${formatCount(behind)} behind`];
+}
+
+/** Every member holds all of a group's data, so the member with the smallest quota limits the group. */
+function renderQuotaShare(group) {
+  const limit = Math.min(...group.members.map(member => member.node.memoryLimit ?? Infinity));
+  return renderMeter(group.bytes && limit < Infinity ? 100 * group.bytes / limit : null, `Share of the memory quota of ${formatBytes(limit)}`);
+}
+
+function renderVoters({ voters, of, needed }) {
+  return needed ? [renderBadge(`${voters} of ${of}`, voters < needed ? 'bad' : voters < of ? 'warn' : 'good'), h('small', `quorum ${needed}`)] : UNKNOWN;
+}
+
+function renderGroups(browsable) {
+  const reported = cluster?.groups ?? [];
+  const unreported = [...browsable?.keys() ?? []].filter(name => !reported.some(group => group.name === name)).map(name => ({ key: name, name, members: [] }));
+  const rows = filterRows([...reported, ...unreported], group => [group.type, group.key, ...group.members.map(member => member.node.name)]);
+  const renderLink = ({ name }) => {
+    if (browsable?.has(name)) return h('a.button', { href: createAddress('data', { collection: name }), 'aria-label': `Browse ${name}` }, 'Browse');
+    return cluster.jobs.some(queue => queue.name === name) ? h('a.button', { href: createAddress('jobs', { find: name }) }, 'Jobs') : UNKNOWN;
+  };
+  const columns = [
+    { title: 'Name', cell: group => renderName(group, group.type), sort: group => group.name },
+    { title: 'Leader', cell: group => group.leader ? renderNodeLink(group.leader) : group.trouble ? renderBadge('None', 'bad') : UNKNOWN, sort: group => group.leader?.name },
+    { title: 'Voters', cell: renderVoters, sort: group => group.voters },
+    { title: 'Slowest member', cell: group => renderSlowest(group.members, NOTABLE_MEMBER_LAG) },
+    createNumberColumn('Items', 'items'),
+    createNumberColumn('Size', 'bytes', formatBytes),
+    { title: 'Memory quota', cell: renderQuotaShare, sort: group => group.bytes },
+    { ...createNumberColumn('Writes/s', 'writes'), cell: group => isKnown(group.writes) ? [renderSparkline('g' + group.key), formatRounded(group.writes)] : UNKNOWN },
+    createNumberColumn('Latency', 'writeMs', formatLatency),
+    { title: 'Content', class: 'actions', cell: renderLink },
+  ];
+  const details = group => renderFacts([
+    ...group.members.map(member => [renderNodeLink(member.node), describeMember(member)]), ['Log size', formatBytes(group.log)], ['Id', h('code', group.key)],
+  ]);
+  return [
+    renderCard('Groups and collections', cluster && `${formatBytes(sum(rows, group => group.bytes))} in memory`,
+      renderTable({ id: 'group-list', rows, columns, details, empty: cluster ? 'No node has opened a group or a collection.' : 'No status has been received.' })),
+    !sources.data.length && renderUnmapped('keys and values', 'app.MapMosaikData(…).RequireAuthorization(…)'),
+  ];
+}
+
+function renderItems(page) {
+  const group = cluster?.groups.find(candidate => candidate.name === route.collection), keyIndex = page.columns.indexOf('key');
+  const rows = page.rows.map(row => ({ ...row, key: row.cells[keyIndex] ?? row.position }));
+  const titles = page.columns.map(title => title[0].toUpperCase() + title.slice(1));
+  const columns = [
+    ...titles.map((title, index) => ({ title, class: index === titles.length - 1 ? 'wide' : 'key', cell: row => renderPreview(row.cells[index]) })),
+    { title: 'Size', class: 'number', cell: row => formatBytes(row.bytes) },
+    { title: 'TTL', class: 'number', cell: row => row.isEphemeral ? 'ephemeral' : row.expires ? formatDuration(row.expires - page.now) : row.revision ? h('span.muted', 'none') : UNKNOWN },
+    { title: 'Revision', class: 'number', cell: row => row.revision ?? UNKNOWN },
+  ];
+  const details = row => [
+    renderFacts([...row.cells.slice(0, -1).map((cell, index) => [titles[index], h('code', cell)]), ['Position', row.position], ['Expires', row.expires && formatUtc(row.expires)]]),
+    renderJson(row.cells.at(-1)),
+  ];
+  const end = page.next ?? page.count, range = `${formatCount(Math.min(page.from + 1, end))}–${formatCount(end)} of ${formatCount(page.count)}`;
+  return [
+    page.isOffline && renderAlert('This replica is offline, so the items may be stale.'),
+    h('section.card', renderFacts([
+      ['Type', group?.type], ['Items', formatCount(page.count)], ['Size', group && formatBytes(group.bytes)], ['Memory quota', group && renderQuotaShare(group)], ['Revision', page.revision],
+    ])),
+    h('section.card', { key: 'items' },
+      renderPager(route.search ? `${rows.length} found in ${range}` : range, [
+        ['First', page.from && changeAddress({ from: null })],
+        ['Previous', page.from && !route.search && changeAddress({ from: Math.max(0, page.from - page.pageSize) })],
+        [route.search ? 'Continue the search' : 'Next', page.next && changeAddress({ from: page.next })],
+      ], renderSearch('search', 'Key or value', search => changeAddress({ search, from: null })),
+      h('button.button', { onclick: loadView }, 'Refresh'), h('span.muted', `Read at ${formatClock(page.now)}`)),
+      renderTable({ id: 'item-list', rows, columns, details, isPaged: true, empty: page.count ? 'No item was found in this range.' : 'The collection is empty.' })),
+  ];
+}

@@ -1,0 +1,105 @@
+// The nodes of the cluster, and the connections between them.
+
+const MAX_MATRIX_NODES = 14, MAX_MATRIX_GROUPS = 9, MAX_MATRIX_SILENT_NODES = 4;
+let selectedConnection = null;
+
+const renderNodeLink = node => h('a', { href: createAddress('nodes', { find: node.name }) }, node.name);
+const renderName = (row, note) => h('span.name', h('b', { class: row.trouble && LEVEL_CLASSES[row.trouble] }, row.name), note && h('small', note));
+
+function renderNodes() {
+  const nodes = filterRows(cluster.nodes, node => [node.id, node.zone, ...node.tags]);
+  const createQuotaColumn = (title, resource) => ({
+    title,
+    cell: node => isKnown(node[resource + 'Quota']) ? [renderMeter(node[resource + 'Quota'], title), h('small', node[resource + 'Usage'])] : UNKNOWN,
+    sort: node => node[resource + 'Quota'],
+  });
+  const columns = [
+    { title: 'Node', cell: node => renderName(node, node.tags.join(' ')), sort: node => node.name },
+    { title: 'State', cell: renderNodeState, sort: node => node.started },
+    { title: 'Zone', cell: node => node.zone ?? UNKNOWN, sort: node => node.zone },
+    { title: 'Peers reached', cell: renderReachedPeers },
+    createQuotaColumn('Memory quota', 'memory'),
+    createQuotaColumn('Disk quota', 'disk'),
+    { ...createNumberColumn('CPU', 'cpu'), cell: node => node.state === 'up' && isKnown(node.cpu) ? [renderSparkline(node.series, 100), `${node.cpu}%`] : UNKNOWN },
+    { ...createNumberColumn('Memory', 'memory'), cell: node => node.state === 'up' ? formatBytes(node.memory) : UNKNOWN },
+    { title: 'Version', cell: node => node.version ?? UNKNOWN, sort: node => node.version },
+  ];
+  return [
+    renderCard('Members', `${cluster.nodes.filter(isNodeUp).length} of ${cluster.nodes.length} up`,
+      renderTable({ id: 'node-list', rows: nodes, columns, details: renderNodeDetails, empty: 'No node has been found yet.' })),
+    renderConnectivity(nodes.length > 1 ? nodes : cluster.nodes),
+  ];
+}
+
+function renderNodeState(node) {
+  if (node.since) return [renderBadge(node.state === 'silent' ? 'No response' : 'Unreachable', node.trouble > 1 ? 'bad' : 'warn'), h('small', `since ${formatClock(node.since)}`)];
+  return isNodeUp(node) ? [renderBadge('Up', 'good'), h('small', node.started ? `for ${formatDuration(cluster.at - node.started)}` : 'no status report')] : UNKNOWN;
+}
+
+function renderReachedPeers(node) {
+  const paths = node.paths.filter(path => path.to.state !== 'silent'), reached = paths.filter(path => !path.failure).length;
+  return paths.length && node.state !== 'silent' ? h('span', { class: reached < paths.length && 'warn' }, `${reached} of ${paths.length}`) : UNKNOWN;
+}
+
+function renderNodeDetails(node) {
+  return renderFacts([
+    ['Reason', node.why], ['Id', h('code', node.id)], ['Address', node.address],
+    ['Connection', node.path && `${node.path === 'relayed' ? 'through' : 'direct to'} ${node.via}, ${formatLatency(node.rtt)}`],
+    ...cluster.groups.flatMap(group => group.members.filter(member => member.node === node).map(member => [group.name, describeMember(member)])),
+    ...cluster.streams.filter(stream => stream.producers.includes(node)).map(stream => [stream.name, 'producer']),
+    ...cluster.streams.flatMap(stream => stream.consumers.filter(consumer => consumer.node === node).map(consumer => [stream.name, describeConsumer(consumer)])),
+  ]);
+}
+
+/** Returns the rows of the connectivity matrix. In a large cluster, responding nodes share a row by their first tag or by their name. */
+function groupNodes(nodes) {
+  const getTag = node => node.tags[0] ?? 'no tag', toRow = node => ({ name: node.name, nodes: [node] });
+
+  // Nodes with the same tag are adjacent, so that a partition between sites appears as a block.
+  const sorted = [...nodes].sort((a, b) => compareNames(getTag(a), getTag(b)) || compareNames(a.name, b.name));
+  if (nodes.length <= MAX_MATRIX_NODES) return sorted.map(toRow);
+  const silent = sorted.filter(node => node.state === 'silent').slice(0, MAX_MATRIX_SILENT_NODES);
+  const tagCount = new Set(nodes.map(getTag)).size, groups = new Map();
+  for (const node of sorted.filter(candidate => !silent.includes(candidate))) {
+    const preferred = tagCount > 1 && tagCount <= MAX_MATRIX_GROUPS ? getTag(node) : node.name.replace(/[-_. ]*\d+$/, '');
+    const name = groups.has(preferred) || groups.size < MAX_MATRIX_GROUPS ? preferred : 'others';
+    groups.set(name, [...groups.get(name) ?? [], node]);
+  }
+  return [...silent.map(toRow), ...[...groups].map(([name, members]) => ({ name: `${name} ×${members.length}`, nodes: members }))];
+}
+
+function describeConnections(from, to) {
+  const paths = from.nodes.flatMap(node => node.paths).filter(path => to.nodes.includes(path.to)), failed = paths.filter(path => path.failure);
+  if (!paths.length) return { symbol: from === to ? '' : '·', text: 'no connection reported' };
+  if (failed.length === paths.length) return { symbol: '✕', tone: 'bad', text: failed[0].failure };
+  if (failed.length) return { symbol: `${failed.length} ✕`, tone: 'warn', text: `${failed.length} of ${paths.length} connections are failing, ${failed[0].failure}` };
+  const median = paths.sort((a, b) => a.rtt - b.rtt)[paths.length >> 1], latency = formatLatency(median.rtt);
+  return { symbol: parseFloat(latency), tone: median.isRelayed ? 'accent relayed' : 'good', text: `${median.isRelayed ? 'through a relay' : 'direct'}, ${latency}` };
+}
+
+function renderConnectivity(nodes) {
+  const paths = nodes.flatMap(node => node.paths), failed = paths.filter(path => path.failure).length;
+  if (!paths.length) return null;
+  const rows = groupNodes(nodes), [from, to] = selectedConnection?.map(index => rows[index]) ?? [];
+  const select = position => {
+    selectedConnection = position;
+    render();
+  };
+  const move = event => {
+    const step = { ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1] }[event.key];
+    if (!step) return;
+    event.preventDefault();
+    select((selectedConnection ?? [0, 0]).map((index, axis) => Math.min(rows.length - 1, Math.max(0, index + step[axis]))));
+  };
+  const renderCell = (row, column) => {
+    const { symbol, tone = '' } = describeConnections(rows[row], rows[column]);
+    return h('td', { class: tone + (rows[row] === from && rows[column] === to ? ' selected' : ''), onmouseenter: () => select([row, column]) }, symbol);
+  };
+  return renderCard('Connectivity', failed ? `${failed} of ${paths.length} connections are failing` : 'All connections work',
+    h('div.scroll', h('table.matrix', { tabindex: 0, 'aria-label': 'Connectivity', onkeydown: move, onmouseleave: () => select(null) },
+      h('tr', h('th', 'from / to'), rows.map(row => h('th', { scope: 'col', title: row.name }, row.name))),
+      rows.map((row, index) => h('tr', h('th', { scope: 'row', title: row.name }, row.name), rows.map((_, column) => renderCell(index, column)))))),
+    h('footer.muted', { id: 'connection', 'aria-live': 'polite' }, from && to
+      ? `${from.name} → ${to.name}: ${describeConnections(from, to).text}`
+      : 'Round-trip times in milliseconds. A dotted underline marks a relayed connection, and ✕ marks a failing connection.'));
+}

@@ -1,0 +1,71 @@
+// The overview: the cluster's health, activity, capacity and events. The server diagnoses the problems, and this view only displays them.
+
+const SHORT_EVENT_COUNT = 7, LARGEST_GROUP_COUNT = 5;
+
+function renderOverview() {
+  const health = getHealth(), linkNames = createNameLinker();
+  return [
+    h('section.card.verdict', { class: health.tone },
+      h('div', { role: 'status' }, h('h2', { id: 'verdict' }, health.sentence)),
+      !feed.isLost && !cluster.problems[0]?.level && h('p.muted', { id: 'summary' }, summarizeCluster()),
+      h('div', { id: 'problems' }, !feed.isLost && cluster.problems.map(problem => renderProblem(problem, linkNames)))),
+    cluster.nodes.length > 0 && [renderTiles(), h('div.columns', renderCapacity(), renderEvents(linkNames))],
+  ];
+}
+
+function summarizeCluster() {
+  if (!cluster.nodes.length) {
+    return ['Nodes appear here as soon as they are found. If none appears, check the address given with --peer, the network key, and that UDP is allowed.',
+      cluster.here && ` Other nodes can find the network with --peer ${cluster.here}`];
+  }
+  const up = cluster.nodes.filter(isNodeUp).length, withoutStatus = cluster.nodes.filter(node => node.state === 'mute').length;
+  return [up === 1 ? '1 node is up' : `${up} nodes are up`, withoutStatus > 0 && `, ${withoutStatus} of them without status reports`, '.',
+    cluster.quietSince && ` No problem has occurred since ${formatClock(cluster.quietSince)}.`];
+}
+
+/** Returns a function that turns the names of nodes, groups and streams in a sentence into links. */
+function createNameLinker() {
+  const rowsBySection = { streams: cluster.streams, data: cluster.groups, jobs: cluster.jobs, nodes: cluster.nodes };
+  const sections = new Map(Object.entries(rowsBySection).flatMap(([section, rows]) => rows.map(row => [row.name, section])));
+  return text => text?.split(/([\p{L}\p{N}_.-]*[\p{L}\p{N}])/u).map(word => sections.has(word) ? h('a', { href: createAddress(sections.get(word), { find: word }) }, word) : word);
+}
+
+function renderProblem(problem, linkNames) {
+  return h('article',
+    problem.what !== cluster.sentence && h('h3', renderBadge(['Notice', 'Degraded', 'Unhealthy'][problem.level], problem.level && LEVEL_CLASSES[problem.level]), ' ', linkNames(problem.what)),
+    renderFacts([[['Cause', problem.since && ` · since ${formatClock(problem.since)}`], linkNames(problem.why)], ['Impact', linkNames(problem.means)], ['Fix', linkNames(problem.cure)]]));
+}
+
+function renderTiles() {
+  const values = getCurrentValues();
+  const tiles = [
+    ['Nodes up', 'up', count => `${count} of ${cluster.nodes.length}`, 'nodes'],
+    ['Writes/s', 'writes', formatRounded, 'data'],
+    ['Max write latency', 'slow', formatLatency, 'data'],
+    ['Stream messages/s', 'items', formatRounded, 'streams'],
+    ...cluster.jobs.length ? [['Jobs completed/s', 'completed', formatRounded, 'jobs'], ['Jobs waiting', 'waiting', formatCount, 'jobs']] : [],
+  ];
+  return h('div.tiles', tiles.map(([label, key, format, section]) =>
+    h('a.card', { href: createAddress(section) }, h('span.muted', label), h('b', format(values.get(key))), renderSparkline(key))));
+}
+
+function renderCapacity() {
+  const renderQuota = (label, resource) => {
+    const node = findLargest(cluster.nodes, candidate => candidate[resource + 'Quota']);
+    return h('li', h('b', label), h('span.muted', node ? [node[resource + 'Usage'], ' on ', renderNodeLink(node)] : 'none reported'), renderMeter(node?.[resource + 'Quota'], label));
+  };
+  const largest = cluster.groups.filter(group => group.bytes).sort((a, b) => b.bytes - a.bytes).slice(0, LARGEST_GROUP_COUNT);
+  return renderCard('Capacity', 'The fullest node and the largest data', h('ul.capacity',
+    renderQuota('Memory quota', 'memory'),
+    renderQuota('Disk quota', 'disk'),
+    largest.map(group => h('li', h('a', { href: createAddress('data', { find: group.name }) }, group.name), h('span.muted', `${formatBytes(group.bytes)} in memory`), renderQuotaShare(group)))));
+}
+
+function renderEvents(linkNames) {
+  const events = cluster.events.slice(0, expandedKeys.has('events') ? Infinity : SHORT_EVENT_COUNT);
+  return renderCard('Events', null,
+    !events.length && renderEmpty('No events yet.'),
+    h('ol.events', events.map(event => h('li', { key: event.key }, h('time.muted', { title: formatUtc(event.at) }, formatClock(event.at)),
+      h('div', event.level && h('span.dot', { class: LEVEL_CLASSES[event.level] }), linkNames(event.text), h('div.muted', linkNames(event.why)))))),
+    cluster.events.length > SHORT_EVENT_COUNT && h('footer', renderToggle('events', `All ${cluster.events.length} events`)));
+}
