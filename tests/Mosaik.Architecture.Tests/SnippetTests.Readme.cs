@@ -15,7 +15,7 @@ public sealed partial class SnippetTests
     {
         var recipe = (await File.ReadAllTextAsync(Repository.PathOf("docs", "containers.md"))).Split("## Kubernetes")[1].Split("```")[1];
         using var program = new ReadmeProgram();
-        Assert.True(CreateCompilation([Snippets(Repository.PathOf("README.md")).First().Code]).Emit(ReadmeProgram.Assembly).Success);
+        Assert.True(CreateCompilation([Snippets(Repository.PathOf("README.md")).Last().Code]).Emit(ReadmeProgram.Assembly).Success);
 
         var alone = await program.StartAsync(new() { ["ASPNETCORE_ENVIRONMENT"] = "Development" });
         await program.RestockAsync(alone, alone);

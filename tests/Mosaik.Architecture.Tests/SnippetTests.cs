@@ -19,7 +19,7 @@ public sealed partial class SnippetTests
         {
             var root = Repository.Root;
             return [.. Directory.EnumerateFiles(Path.Combine(root, "docs"), "*.md", SearchOption.AllDirectories)
-                .Where(file => Path.GetFileName(Path.GetDirectoryName(file)) != "tutorials") // a process test builds and runs the tutorials
+                .Where(file => !File.ReadLines(file).First().StartsWith("# Tutorial:", StringComparison.Ordinal)) // a process test builds and runs the tutorials
                 .Append(Path.Combine(root, "README.md"))
                 .Concat(Directory.EnumerateFiles(Path.Combine(root, "tests", "compat", "snippets"), "*.md"))
                 .Select(file => Path.GetRelativePath(root, file)).Order(StringComparer.Ordinal)];
