@@ -31,7 +31,7 @@ internal static class Worlds
     public static IReadOnlyList<IWorld> All { get; } =
         [new QuicWorldKind(), new TableWorldKind(), new StreamsWorldKind(), new GroupsWorldKind(), new CollectionsWorldKind(), RaftWorldKind.Any,
         new DiscoveryWorldKind(null), new JournalWorldKind(), new DisksWorldKind(), new SplitsWorldKind(), new CalmWorldKind(), new CacheWorldKind(), new BroadcastsWorldKind(),
-            new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ClocksWorldKind(), new MigrationsWorldKind(),
+            new JobsWorldKind(hasNodes: false), new JobsWorldKind(hasNodes: true), new ControlWorldKind(), new ClocksWorldKind(), new MigrationsWorldKind(),
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
         new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true),

@@ -16,6 +16,8 @@ internal sealed class JobPod(NodesWorld world, int index)
 
     public IPAddress Address { get; } = new([10, 7, 0, (byte)(index + 1)]);
 
+    public bool IsLearner { get; init; }
+
     public TimeSpan ClockOffset { get; set; }
 
     public NodeProcess? Process { get; private set; }

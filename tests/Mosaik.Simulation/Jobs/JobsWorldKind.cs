@@ -5,7 +5,7 @@ internal sealed class JobsWorldKind(bool hasNodes) : IWorld
 {
     public string Name => hasNodes ? "jobs/nodes" : "jobs";
 
-    public int Plan => 2;
+    public int Plan => 3;
 
     public string Summary => hasNodes
         ? "whole nodes with disks share a work queue; crashes, power loss, partitions, stalls, clock jumps and deployments"

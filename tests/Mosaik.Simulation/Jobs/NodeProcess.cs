@@ -24,6 +24,7 @@ internal sealed class NodeProcess : IJobProcess, IAsyncDisposable
         Queue = network.Jobs.WorkQueue<Payload>("jobs", new()
         {
             ConsumerGroups = world.Ledger.Groups,
+            Role = pod.IsLearner ? GroupRole.Learner : GroupRole.Voter,
             MaxBytes = world.Script.Pick(12_000, 1 << 20),
             Lease = TimeSpan.FromSeconds(world.Script.Pick(5, 7)),
             DeduplicationWindow = TimeSpan.FromDays(1),
@@ -89,6 +90,13 @@ internal sealed class NodeProcess : IJobProcess, IAsyncDisposable
     {
         if (_hasCrashed)
             throw new OperationCanceledException();
+        if (job.Key == NodesWorld.StoredSchedule)
+        {
+            _world.StoredRuns.Add(job.Value.Index);
+            return;
+        }
+
+        _world.LatestOccurrence = Math.Max(_world.LatestOccurrence, -1000L * job.Value.Index);
         var (ledger, random, timer) = (_world.Ledger, _world.Script, new Signal(_processor, _processor.Clock));
         var run = new Run(this, group, ledger.Find(job.Value.Index), job.Number, job.FencingToken, () => stop.IsCancellationRequested);
         _world.Record(_pod.Index, "starts", job.Number);

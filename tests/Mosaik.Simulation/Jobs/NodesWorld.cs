@@ -2,14 +2,17 @@ using System.Net;
 using Mosaik.Discovery;
 using Mosaik.Groups;
 using Mosaik.Jobs;
+using Mosaik.Primitives;
 using Mosaik.Quic;
 using Mosaik.Simulation.Deployments;
 
 namespace Mosaik.Simulation.Jobs;
 
-/// <summary>Three replicas with disks share a work queue through its public API, while they fail and are replaced.</summary>
+/// <summary>Three voters with disks, and sometimes a learner, share a work queue through its public API, while they fail and are replaced.</summary>
 internal sealed class NodesWorld : NodeWorld
 {
+    public const string StoredSchedule = "stored";
+
     private const int DeadLetterEvent = 5501;
 
     private readonly List<JobPod> _pods = [];
@@ -26,6 +29,12 @@ internal sealed class NodesWorld : NodeWorld
     public RandomSource Script { get; }
 
     public JobLedger Ledger { get; }
+
+    /// <summary>The versions of the stored schedule whose job has started.</summary>
+    public HashSet<int> StoredRuns { get; } = [];
+
+    /// <summary>The time of the latest occurrence of the declared schedule whose job has started, in Unix milliseconds.</summary>
+    public long LatestOccurrence { get; set; }
 
     public IPAddress[] Addresses => [.. _pods.Select(static pod => pod.Address)];
 
@@ -47,21 +56,27 @@ internal sealed class NodesWorld : NodeWorld
 
     protected override async Task RunAsync()
     {
-        await Task.WhenAll(AddPodAsync(), AddPodAsync(), AddPodAsync());
+        await Task.WhenAll(AddPodAsync(), AddPodAsync(), AddPodAsync(), Script.OneIn(3) ? AddPodAsync(isLearner: true) : Task.CompletedTask);
         await AllReadyAsync();
         var clients = Spawn("the clients", EnqueueAsync);
+        var schedules = Script.OneIn(2) ? Spawn("the schedule changes", ChangeScheduleAsync) : Task.CompletedTask;
         for (var steps = 1 + Script.NextBelow(4); steps > 0; steps--)
         {
             await DelayAsync(Script.Milliseconds(0, 1500));
             await StepAsync(Script.Pick(_pods));
         }
 
+        await AllReadyAsync();
+        var calmAt = _pods.Max(static pod => pod.Process?.Queue.Driver.WallTime);
+        await ExpectOccurrenceAsync(() => LatestOccurrence > calmAt);
+        await ExpectAsync(schedules, 600, "calls end", "the stored schedule is removed");
         IsQuiet = true;
         _pods.ForEach(static pod => pod.Process?.StopRecurring());
         await ExpectAsync(clients, 60, "calls end", "the last enqueue returns");
         await UntilAsync(IsDrained, 300, "the queue drains", "all jobs are completed or dead", TimeSpan.FromMilliseconds(250));
         var dead = _pods[0].Process?.Queue.GetDeadLetters(limit: int.MaxValue) ?? [];
-        Ledger.CheckEnd([.. dead.Select(static letter => (letter.ConsumerGroup, letter.GetValue().Index, letter.Error.Contains("crashed", StringComparison.Ordinal)))]);
+        Ledger.CheckEnd([.. dead.Where(static letter => letter.Key != StoredSchedule)
+            .Select(static letter => (letter.ConsumerGroup, letter.GetValue().Index, letter.Error.Contains("crashed", StringComparison.Ordinal)))]);
         Ledger.Check(Ledger.HadFaults || Ledger.Acknowledged > 0, "jobs are accepted", "none was");
     }
 
@@ -69,9 +84,9 @@ internal sealed class NodesWorld : NodeWorld
         && queue.GetStatistics().ConsumerGroups.All(static group => group.Waiting + group.Delayed + group.Running == 0)
         && queue.Driver.Group.Committed == queue.Driver.Group.LogPosition.Index);
 
-    private Task AddPodAsync()
+    private Task AddPodAsync(bool isLearner = false)
     {
-        _pods.Add(new JobPod(this, _created++));
+        _pods.Add(new JobPod(this, _created++) { IsLearner = isLearner });
         return _pods[^1].StartAsync();
     }
 
@@ -88,6 +103,45 @@ internal sealed class NodesWorld : NodeWorld
         }
 
         await Task.WhenAll(calls);
+    }
+
+    // Dead letters can fill a small queue permanently, and an occurrence then has no space.
+    private bool IsFull() => _pods.TrueForAll(static pod => pod.Process?.Queue.GetStatistics() is { } queue
+        && queue.MaxBytes - queue.Bytes < 1000 && queue.ConsumerGroups.All(static group => group.Waiting + group.Delayed + group.Running == 0));
+
+    private Task ExpectOccurrenceAsync(Func<bool> hasRun) =>
+        UntilAsync(() => hasRun() || IsFull(), 300, "due occurrences run", "the job of a schedule starts", TimeSpan.FromMilliseconds(250));
+
+    /// <summary>Sets, changes and removes a schedule during the faults. The first call activates feature level 2.</summary>
+    private async Task ChangeScheduleAsync()
+    {
+        foreach (var version in (int[])[1, 2])
+        {
+            await RetryAsync(queue => IsFull() ? Task.CompletedTask : queue.SetScheduleAsync(StoredSchedule, $"*/{version + 1} * * * * *", new Payload(version, "")).AsTask());
+            await ExpectOccurrenceAsync(() => StoredRuns.Contains(version));
+        }
+
+        await RetryAsync(static queue => queue.RemoveScheduleAsync(StoredSchedule).AsTask());
+    }
+
+    private async Task RetryAsync(Func<WorkQueue<Payload>, Task> call)
+    {
+        while (true)
+        {
+            await DelayAsync(Script.Milliseconds(100, 2000));
+            if (Script.Pick(_pods) is not { Process: { } process } pod)
+                continue;
+            try
+            {
+                await call(process.Queue);
+                return;
+            }
+            catch (Exception error) when (error is GroupOfflineException or WorkQueueFullException or QuotaExceededException
+                || (pod.Process != process && error is MosaikException or ObjectDisposedException))
+            {
+                Record(pod.Index, "fails to change the schedule");
+            }
+        }
     }
 
     private async Task StepAsync(JobPod pod)

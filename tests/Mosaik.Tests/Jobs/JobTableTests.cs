@@ -2,6 +2,7 @@ using System.Buffers;
 using Mosaik.Groups.Protocol.Calls;
 using Mosaik.Jobs;
 using Mosaik.Jobs.Protocol;
+using Mosaik.Jobs.Protocol.Schedules;
 using Mosaik.Postcard;
 
 namespace Mosaik.Tests.Jobs;
@@ -28,8 +29,12 @@ public sealed class JobTableTests
             JobOrigin.OwnHandler, [new(JobConflict.Replace, "order")],
             [
                 new(ControlVerb.Pause) { Group = "b" }, new(ControlVerb.LimitConcurrency) { Number = 1 }, new(ControlVerb.Remove) { State = JobState.Delayed, Number = 4 },
-                new(ControlVerb.Forward) { Batch = new(1, 0, 2, [new(3, new PreparedJob(JobBody.Encode([6], "row"), 9, new(JobConflict.Ignore, "other")).Encode(), 4)]) },
+                new(ControlVerb.Forward) { Batch = new(1, 0, 5, [new(3, new PreparedJob(JobBody.Encode([6], "row"), 9, new(JobConflict.Ignore, "other")).Encode(), 4)]) },
                 new(ControlVerb.Cancel) { Id = "row" },
+                new(ControlVerb.ChangeSchedule)
+                {
+                    Schedule = new("daily", default, new StoredSchedule("daily", new("0 6 * * *", "UTC", default, default)) { Version = new(1, 0, 0), After = 2, Next = 3 }),
+                },
             ],
             [new("a", ["order"], 4096, 60_000)]),
     };
@@ -45,6 +50,18 @@ public sealed class JobTableTests
         Assert.Equal(stored, written);
         Assert.Equal(stored[3..], Hex(table));
         Assert.True(JobReports.Statistics(table, Time) is [{ Name: "a", Running: 1, Waiting: 1, Delayed: 1, DeadLetters: 1 }, { Name: "b", Waiting: 3, Delayed: 1 }]);
+    }
+
+    [Fact]
+    public void The_stored_format_of_level_2_is_unchanged()
+    {
+        var table = Filled();
+        table.Apply(Extended, Time + 2);
+        string[] written = [Hex(Extended), .. Hex(table)];
+        var stored = File.ReadAllLines(Repository.PathOf("tests", "vectors", "work-queue-2.txt"));
+
+        Assert.Equal(stored, written);
+        Assert.Equal(stored[1..], Hex(new JobTableCore().Load(new(stored[1..].Select(static line => (ReadOnlyMemory<byte>)Convert.FromHexString(line))))));
     }
 
     [Fact]

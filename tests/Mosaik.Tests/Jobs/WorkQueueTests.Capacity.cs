@@ -53,10 +53,10 @@ public sealed partial class WorkQueueTests
     });
 
     [Fact]
-    public void A_leader_with_a_long_lease_expires_a_short_lease_on_time() => _world.Run(async () =>
+    public void Voters_with_long_leases_take_over_the_job_of_a_short_lease_on_time() => _world.Run(async () =>
     {
-        var queue = (await OpenAsync(1, new() { Lease = TimeSpan.FromHours(1) }))[0];
-        var node = await _world.StartAsync("jobs", new() { Replicas = 1 });
+        var queue = (await OpenAsync(3, new() { Lease = TimeSpan.FromHours(1) })).First(static voter => !voter.When.IsLeader().IsMet);
+        var node = await _world.StartAsync("jobs", new() { Replicas = 3 });
         var learner = node.Jobs.WorkQueue<string>("jobs", new() { Role = GroupRole.Learner });
         var first = Collect(learner, handler: EndlessAsync);
         await learner.EnqueueAsync("job");

@@ -22,7 +22,13 @@ internal sealed class Holder(ulong session, Presence presence)
 
     public Offer? OfferFor(string group) => Array.FindIndex(Presence.Offers, offer => offer.Group == group) is >= 0 and var i ? Presence.Offers[i] : null;
 
-    public int CountRunning(string group) => Running.Values.Count(attempt => attempt.Group == group);
+    public int CountRunning(string group)
+    {
+        var count = 0;
+        for (var i = 0; i < Running.Count; i++)
+            count += Running.GetValueAtIndex(i).Group == group ? 1 : 0;
+        return count;
+    }
 }
 
 /// <summary>Why a running job must not be retried. Only a cancellation also interrupts the handler.</summary>

@@ -58,6 +58,8 @@ internal sealed partial class JobSessionCore
 
     private void AdvanceWorkers(TimeSpan now)
     {
+        if (_workers.Count + _attempts.Count == 0 && Table.FindHolder(_id) is null)
+            return;
         if (_hasTableChanged)
             ReadAssignments();
         FindLingeringHandlers(now);

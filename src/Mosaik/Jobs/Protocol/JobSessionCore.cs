@@ -78,8 +78,10 @@ internal sealed partial class JobSessionCore
     /// <summary>Applies a committed command, from this or another process, to the local replica.</summary>
     public void Apply(JobCommand command, long time, TimeSpan now)
     {
+        // A duplicate does not advance the queue's time, so it must not restart the wait for the next delayed job.
+        if (Table.Sessions.IsNew(command.Number))
+            _appliedAt = now;
         Table.Apply(command, time);
-        _appliedAt = now;
         TrackLease(command.Number.Session, now);
         foreach (var expiration in command.Expirations)
             TrackLease(expiration.Session, now);
@@ -88,9 +90,10 @@ internal sealed partial class JobSessionCore
     /// <summary>Replaces the local replica with one that was loaded from a snapshot.</summary>
     public void Install(JobTableCore table, TimeSpan now)
     {
+        // A renewal that both replicas have keeps its deadline, so that snapshots do not extend the lease of a crashed process.
+        var previous = Table.Holders;
         (Table, _appliedAt, _hasTableChanged) = (table, now, true);
-        _leases.Clear();
-        foreach (var holder in table.Holders)
+        foreach (var holder in previous.Concat(table.Holders))
             TrackLease(holder.Session, now);
     }
 

@@ -42,7 +42,17 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
 
     public Holder? FindHolder(ulong session) => _holders.GetValueOrDefault(session);
 
-    public Backlog? FindGroup(string name) => _groups.Find(group => group.Name == name);
+    public Backlog? FindGroup(string name)
+    {
+        // Every replica calls this method for every job, so it avoids the allocation of a predicate.
+        foreach (var group in _groups)
+        {
+            if (group.Name == name)
+                return group;
+        }
+
+        return null;
+    }
 
     /// <summary>
     /// Returns the progress of a recurring job: the time up to which occurrences have been enqueued, and the schedule that was used most
