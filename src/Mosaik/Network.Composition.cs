@@ -241,6 +241,14 @@ public sealed partial class Network
             + (_options.Mdns ? 1 : 0) + (_options.DhtNodes.Count > 0 ? 1 : 0);
         var source = new StatusSource(Discovery, Streams, Groups, Jobs, peerNames, seeds);
         _monitor = new NetworkMonitor(Local, source, settings => new Watcher(Discovery, source, settings, HasSockets ? ClosedPortProbe.IsClosedAsync : null));
+        _ = Local.Findings.Register(() => source.ReadFindings(_options.HungJobTime));
+        if (_options.ReportsHealth || _options.PrometheusEndpoint is not null)
+        {
+            Local.StartBackgroundTask(new HealthReporter(Local, _monitor.Watch, MosaikDiagnostics.MeterOf(_options.MeterFactory), LoggerOf("Health")).RunAsync);
+            if (_options.Replicas > 1)
+                Local.WaitingLogLevel = LogLevel.Information;
+        }
+
         if (_options.Name is not null)
             Local.ActivePeerConnected = peerNames.RequestName;
         if (!_options.SharesStatus)

@@ -31,10 +31,10 @@ public sealed partial class Network
             .Select(component => (Part: component, Verdict: component.Check(node)))
             .Where(static finding => finding.Verdict.State != ComponentState.Ready)
             .OrderByDescending(static finding => finding.Verdict.State)
-            .Select(static finding => (finding.Verdict.State, finding.Verdict.IsWaitingForPeers, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
+            .Select(static finding => (finding.Verdict.State, finding.Verdict.IsWaitingForPeers, finding.Verdict.AffectsAllReplicas, Text: $"The {finding.Part.Kind} \"{finding.Part.Name}\" {finding.Verdict.Reason}."))
             .ToList();
         if (!Local.IsOnline)
-            findings.Insert(0, (ComponentState.NotReady, false, "The node has no address at which other nodes can reach it."));
+            findings.Insert(0, (ComponentState.NotReady, false, false, "The node has no address at which other nodes can reach it."));
         var isReady = findings.TrueForAll(static finding => finding.State < ComponentState.NotReady);
         List<string> reasons = [.. findings.Take(MaxReasons).Select(static finding => finding.Text)];
         if (findings.Count > MaxReasons)
@@ -42,7 +42,10 @@ public sealed partial class Network
         if (!isReady)
             reasons.AddRange(CausesOf(node, findings.Exists(static finding => finding.IsWaitingForPeers)));
         return new NodeReadiness(
-            isReady, reasons, [.. findings.Where(static f => f.State == ComponentState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text)]);
+            isReady, reasons, [.. findings.Where(static f => f.State == ComponentState.NeedsRestart).Take(MaxReasons).Select(static f => f.Text)])
+        {
+            IsOutageShared = !isReady && findings.TrueForAll(static finding => finding.State < ComponentState.NotReady || finding.AffectsAllReplicas),
+        };
     }
 
     /// <summary>

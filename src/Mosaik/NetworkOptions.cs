@@ -296,6 +296,12 @@ public sealed partial record NetworkOptions
     /// <summary>Replaces the probe for closed ports, for tests whose nodes have no sockets.</summary>
     internal Func<IPEndPoint, CancellationToken, Task<bool>>? PortProbe { get; init; }
 
+    /// <summary>Whether the node evaluates the network's health in the background, for its log and its metrics. The .NET host sets it.</summary>
+    internal bool ReportsHealth { get; init; }
+
+    /// <summary>How long a job may run before the status reports it. Tests shorten this time.</summary>
+    internal TimeSpan HungJobTime { get; init; } = TimeSpan.FromHours(1);
+
     /// <summary>The disk and its limits. Tests use in-memory disks and small limits.</summary>
     internal DiskSetup Disk { get; init; } = new();
 

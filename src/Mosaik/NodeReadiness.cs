@@ -21,6 +21,9 @@ public sealed class NodeReadiness
     /// </summary>
     public IReadOnlyList<string> Reasons { get; }
 
+    /// <summary>Whether the node is unready only for reasons that affect all replicas alike, such as an election.</summary>
+    internal bool IsOutageShared { get; init; }
+
     /// <summary>The subset of <see cref="Reasons"/> that require a restart.</summary>
     internal IReadOnlyList<string> RestartReasons { get; }
 

@@ -5,6 +5,7 @@ using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Quic;
 using Mosaik.Simulation.Disks;
+using Mosaik.Waiting;
 
 namespace Mosaik.Simulation;
 
@@ -29,6 +30,9 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
     /// <summary>The disk, for a script that prepares or inspects its files.</summary>
     public FakeDisk Disk => _disk ??= new FakeDisk(_random);
 
+    /// <summary>No operation starts until this event has completed.</summary>
+    public Completion? StalledUntil { get; set; }
+
     /// <summary>Whether an error comes from a process that kept running briefly after its simulated crash.</summary>
     public static bool IsCausedByCrash(Exception? error) => error is StorageException { InnerException: KilledException } or KilledException;
 
@@ -47,7 +51,7 @@ internal sealed class NodeDisk(NodeWorld world, int node, int slowestFlush = 40)
         }
 
         _isDying = false;
-        return new DiskSetup { Disk = _disk.Root, Limits = Small, Latency = () => WaitAsync(clock) };
+        return new DiskSetup { Disk = _disk.Root, Limits = Small, Latency = () => StalledUntil is { IsCompleted: false } stall ? stall.WaitAsync().AsTask() : WaitAsync(clock) };
     }
 
     /// <summary>Its process crashes: a few more operations reach the cache.</summary>

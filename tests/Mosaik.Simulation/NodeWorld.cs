@@ -119,6 +119,12 @@ internal abstract class NodeWorld : IDisposable
         // Ignored by default, because faults cause many events.
     }
 
+    /// <summary>Called when a node logs a warning.</summary>
+    public virtual void OnWarning(string node, Func<string> format)
+    {
+        // Ignored by default, because faults cause many warnings.
+    }
+
     /// <summary>Starts a background task. An unhandled exception is a violation.</summary>
     public Task Spawn(string what, Func<Task> body) => Scheduler.Start(async () =>
     {
@@ -172,6 +178,7 @@ internal abstract class NodeWorld : IDisposable
                 AnnounceJitter = 0,
                 RttProbe = RttProbe.Never,
                 Tags = [.. tags],
+                IsObserver = options.Discovery.IsObserver,
             },
             TimeProvider = options.TimeProvider == TimeProvider.System ? Time : options.TimeProvider,
             Scheduler = options.Scheduler == TaskScheduler.Default ? Scheduler : options.Scheduler,

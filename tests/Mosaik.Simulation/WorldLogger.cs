@@ -23,6 +23,8 @@ internal sealed class WorldLogger(NodeWorld world, string node) : ILoggerFactory
     {
         if (logLevel >= LogLevel.Information)
             world.OnEvent(node, eventId.Id);
+        if (logLevel == LogLevel.Warning)
+            world.OnWarning(node, () => formatter(state, exception));
         if (logLevel < LogLevel.Error && !world.IsLogging)
             return;
         var message = formatter(state, exception);

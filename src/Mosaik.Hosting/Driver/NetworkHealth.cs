@@ -23,6 +23,7 @@ internal sealed class NetworkHealth(IServiceProvider provider, NodeRegistration 
             var data = new Dictionary<string, object>(StringComparer.Ordinal) { ["problems"] = verdict.Problems.Count };
             if (verdict.Problems is [var worst, ..])
             {
+                data["code"] = worst.Code;
                 foreach (var (name, text) in new[] { ("problem.cause", worst.Cause), ("problem.impact", worst.Impact), ("problem.fix", worst.Fix) })
                     Array.ForEach(FormerNames.Expand(name), key => data[key] = text);
             }

@@ -8,13 +8,13 @@ namespace Mosaik.Hosting.Driver;
 /// <summary>
 /// The health checks of a node. They report <see cref="Network.CheckReadiness()"/>, plus the state of live settings and of the relay.
 /// </summary>
-internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network, (bool IsHealthy, IEnumerable<string> Reasons)> check) : IHealthCheck
+internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network, (HealthStatus Status, IEnumerable<string> Reasons)> check) : IHealthCheck
 {
     /// <summary>Creates the liveness check, which fails when the process needs to be restarted.</summary>
     public static HealthCheckRegistration Liveness(NodeRegistration registration) => Register(registration.HealthName, "live", registration.ServiceKey, static (_, network) =>
     {
         var result = network.CheckReadiness();
-        return (!result.NeedsRestart, result.RestartReasons);
+        return (result.NeedsRestart ? HealthStatus.Unhealthy : HealthStatus.Healthy, result.RestartReasons);
     });
 
     /// <summary>Creates the readiness check, which fails while the replica must not receive requests.</summary>
@@ -26,7 +26,7 @@ internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network,
 
         // A disconnected relay is reported but does not fail the check, because replicas may still reach each other directly.
         var lacksRelay = starter.Options?.Relay != RelayMode.Disabled && !network.Local.Address.Relays.Any();
-        return (result.IsReady && pending.Length == 0, [.. result.Reasons, .. pending, .. lacksRelay ? ["No relay is connected."] : (string[])[]]);
+        return (pending.Length == 0 ? Judge(network, result) : HealthStatus.Unhealthy, [.. result.Reasons, .. pending, .. lacksRelay ? ["No relay is connected."] : (string[])[]]);
     });
 
     /// <summary>
@@ -36,7 +36,7 @@ internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network,
     public static HealthCheckRegistration ForComponent(string checkName, string kind, string name) => Register(checkName, "ready", MosaikBuilder.RootSection, (_, network) =>
     {
         var result = network.CheckReadiness(component => component.Kind == kind && component.Name == name);
-        return (result.IsReady, result.Reasons);
+        return (Judge(network, result), result.Reasons);
     });
 
     /// <summary>Whether the collection cannot elect a leader yet because too few replicas have opened it.</summary>
@@ -46,16 +46,24 @@ internal sealed class NodeHealth(NodeStarter starter, Func<NodeStarter, Network,
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         var network = await starter.StartAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
-        var (isHealthy, reasons) = check(starter, network);
+        var (status, reasons) = check(starter, network);
         var data = new Dictionary<string, object>(StringComparer.Ordinal)
         {
             ["node"] = network.Local.Id.ToString(null, null),
             ["peers"] = network.Discovery.Catalog.PeersCount,
         };
         var description = string.Join(' ', reasons) is { Length: > 0 } text ? text : null;
-        return new HealthCheckResult(isHealthy ? HealthStatus.Healthy : context.Registration.FailureStatus, description, data: data);
+        return new HealthCheckResult(status == HealthStatus.Unhealthy ? context.Registration.FailureStatus : status, description, data: data);
     }
 
-    private static HealthCheckRegistration Register(string name, string tag, string node, Func<NodeStarter, Network, (bool, IEnumerable<string>)> check) =>
+    /// <summary>
+    /// Keeps a replica of <c>AddMosaikCluster</c> in service during an outage that all replicas share. Removing every replica from the load
+    /// balancer would also stop local reads and the requests that do not use Mosaik.
+    /// </summary>
+    private static HealthStatus Judge(Network network, NodeReadiness readiness) => readiness.IsReady ? HealthStatus.Healthy
+        : readiness.IsOutageShared && network.Groups.Context.Policy.IsStrict ? HealthStatus.Degraded
+        : HealthStatus.Unhealthy;
+
+    private static HealthCheckRegistration Register(string name, string tag, string node, Func<NodeStarter, Network, (HealthStatus, IEnumerable<string>)> check) =>
         new(name, provider => new NodeHealth(provider.GetRequiredKeyedService<NodeStarter>(node), check), null, [tag, "mosaik"]);
 }

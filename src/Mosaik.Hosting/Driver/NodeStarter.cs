@@ -142,6 +142,7 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             RelayOnly = settings.RelayOnly,
             PortMapping = settings.PortMapping,
             PortGuessing = settings.PortGuessing,
+            ReportsHealth = true,
             LoggerFactory = provider.GetService<ILoggerFactory>(),
             MeterFactory = provider.GetService<IMeterFactory>(),
         };

@@ -26,7 +26,7 @@ internal sealed class FindingSources
     public IReadOnlyList<Finding> Read() =>
     [
         .. Volatile.Read(ref _registrations).SelectMany(static registration => registration.Read())
-            .OrderByDescending(static finding => finding.Level).DistinctBy(static finding => (finding.Code, finding.Summary)).Take(MaxFindings),
+            .OrderByDescending(static finding => finding.Level).DistinctBy(static finding => (finding.Code, finding.Summary, finding.Group)).Take(MaxFindings),
     ];
 
     private sealed class Registration(FindingSources owner, Func<IEnumerable<Finding>> source) : IDisposable

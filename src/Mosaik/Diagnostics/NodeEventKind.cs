@@ -73,4 +73,7 @@ internal enum NodeEventKind : byte
 
     /// <summary>The group's replicated clock is ahead of real time and cannot be set back. <c>Text</c> has the reason.</summary>
     TimeAhead = 20,
+
+    /// <summary>The condition of <see cref="ClockIgnored"/> has ended or, if there is a subject, the condition of <see cref="TimeAhead"/>.</summary>
+    ClockCorrected = 21,
 }

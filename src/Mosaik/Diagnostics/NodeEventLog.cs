@@ -1,3 +1,5 @@
+using Mosaik.Primitives;
+
 namespace Mosaik.Diagnostics;
 
 /// <summary>A bounded log of a node's recent events, read by monitoring clients. Thread-safe.</summary>
@@ -54,6 +56,13 @@ internal sealed class NodeEventLog
     {
         lock (_lock)
             return sequence >= _lastSequence ? [] : [.. _events.Where(item => item.Sequence > sequence)];
+    }
+
+    /// <summary>Whether a peer has announced its shutdown, and has not been seen since.</summary>
+    public bool HasLeft(PeerId peer)
+    {
+        lock (_lock)
+            return _events.FindLast(item => IsLivenessEvent(item.Kind) && item.Peer == peer)?.Kind == NodeEventKind.Left;
     }
 
     private static bool IsLivenessEvent(NodeEventKind kind) => kind <= NodeEventKind.Back;

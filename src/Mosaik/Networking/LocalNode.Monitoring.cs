@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
 using Mosaik.Networking.Protocol;
 using Mosaik.Networking.Transport;
@@ -22,6 +23,12 @@ public sealed partial class LocalNode
 
     /// <summary>The conditions that this node's modules report to the health evaluation.</summary>
     internal FindingSources Findings { get; } = new();
+
+    /// <summary>
+    /// The level of the messages that say that this node is waiting for other replicas. Replicas never start at the same moment, so these
+    /// messages are informational if the background health evaluation warns about a wait that lasts too long.
+    /// </summary>
+    internal LogLevel WaitingLogLevel { get; set; } = LogLevel.Warning;
 
     /// <summary>Called on any thread when a connection opens for gossip, a stream or a group. Must not block or throw.</summary>
     internal Action<PeerId>? ActivePeerConnected { get; set; }

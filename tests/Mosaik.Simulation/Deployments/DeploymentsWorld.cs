@@ -58,16 +58,16 @@ internal sealed partial class DeploymentsWorld : NodeWorld
             base.OnError(node, message, exception);
     }
 
-    protected override string Describe() => $"{string.Join("; ", _notes)}{Cluster}";
+    protected override string Describe() => $"{string.Join("; ", _notes)}{Cluster}{string.Concat(Health?.Health?.Problems.Select(static problem => $"\n    {problem.Summary} {problem.Cause}") ?? [])}";
 
     protected override async Task RunAsync()
     {
         Log(Plan.ToString());
         _ = Spawn("the probes", ProbeAsync);
         _ = Spawn("the clients", Clients.RunAsync);
-        if (StopsOnlyHolder)
+        if (StopsOnlyHolder || LastingFault is not null)
         {
-            await StopOnlyHolderAsync();
+            await (LastingFault is { } fault ? JudgeHealthAsync(fault) : StopOnlyHolderAsync());
             IsStopping = true;
             return;
         }

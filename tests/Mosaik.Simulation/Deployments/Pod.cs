@@ -5,7 +5,7 @@ namespace Mosaik.Simulation.Deployments;
 /// <summary>A replica of the service with its volume. The volume holds the node's identity, and outlives the pod's processes.</summary>
 internal sealed class Pod(DeploymentsWorld world, int index, Release release)
 {
-    private const int Port = 7001;
+    public const int Port = 7001;
 
     /// <summary>A ready pod stays ready until its probe has failed for this long, as with a failure threshold in Kubernetes.</summary>
     private static readonly TimeSpan FailureThreshold = TimeSpan.FromSeconds(1);
@@ -56,9 +56,13 @@ internal sealed class Pod(DeploymentsWorld world, int index, Release release)
             HostLookup = (_, _) => Task.FromResult(world.Cluster.Addresses()),
             PortProbe = (at, _) => Task.FromResult(world.Transports.Find(at) is null && !world.Transports.Links.IsBlocked(Address, at.Address)),
             Disk = Disk.Mount(isEmpty: false, world.Time),
+            ReportsHealth = world.Health is not null,
+            HungJobTime = HealthOracle.HungJobTime,
         }, []);
         Replicas = [.. Release.Stores.Select(store => StoreReplica.Open(world, this, network, store))];
         Network = network;
+        if (!IsMisconfigured)
+            world.Health?.Attach(this, network);
     }
 
     /// <summary>Runs the readiness probe, and checks what a passed probe promises.</summary>

@@ -31,6 +31,8 @@ internal abstract class StoreReplica(Pod pod, Store store) : IAsyncDisposable
     /// <summary>Writes a number, and returns its log index or revision.</summary>
     public abstract Task<ulong> WriteAsync(int write);
 
+    public abstract Task ReadCurrentAsync();
+
     public abstract ValueTask DisposeAsync();
 
     public override string ToString() => $"{pod.Name}/{store}";
@@ -48,6 +50,8 @@ internal abstract class StoreReplica(Pod pod, Store store) : IAsyncDisposable
         public override bool Contains(int write) => _map.ContainsKey(write);
 
         public override async Task<ulong> WriteAsync(int write) => (await _map.SetAsync(write, write)).Value;
+
+        public override async Task ReadCurrentAsync() => await _map.GetAsync(0);
 
         public override ValueTask DisposeAsync() => _map.DisposeAsync();
     }
@@ -70,6 +74,8 @@ internal abstract class StoreReplica(Pod pod, Store store) : IAsyncDisposable
         public override bool Contains(int write) => _machine?.Query(write) == true;
 
         public override async Task<ulong> WriteAsync(int write) => (await _group.ExecuteAsync(write)).Value;
+
+        public override async Task ReadCurrentAsync() => await _group.QueryAsync(0, Consistency.Strong);
 
         public override ValueTask DisposeAsync() => _group.DisposeAsync();
     }

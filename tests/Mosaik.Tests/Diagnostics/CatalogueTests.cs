@@ -46,7 +46,7 @@ public sealed class CatalogueTests : IDisposable
         var disk = new DiskSetup { Disk = new FakeDisk(new SimulationRandom(1)).Root, Latency = () => _world.Nodes.DelayAsync(0.002) };
         using var store = new SimulatedStore(_world.Nodes.Time, new SimulationRandom(1));
         var node = await _world.Nodes.Discovery.StartAsync(configure: options =>
-            options with { MeterFactory = factory, Disk = disk, Backup = "s3://bucket", AdjustBackup = backup => backup with { StoreFactory = _ => store } });
+            options with { ReportsHealth = true, MeterFactory = factory, Disk = disk, Backup = "s3://bucket", AdjustBackup = backup => backup with { StoreFactory = _ => store } });
         var other = await _world.Nodes.StartAsync();
         var producer = node.Streams.Produce<string>("words");
         other.Streams.Consume<string>("words");
@@ -131,10 +131,10 @@ public sealed class CatalogueTests : IDisposable
     }
 
     [Fact]
-    public void The_manual_alerts_on_what_is_recorded()
+    public void The_alert_rules_use_what_is_recorded()
     {
         var listed = MetricTable.Read().Keys.Select(static name => name.Replace('.', '_')).ToHashSet();
-        var used = Regex.Matches(File.ReadAllText(Repository.PathOf("docs", "observe.md")), "mosaik_[a-z_]+").Select(static m => m.Value).ToArray();
+        var used = Regex.Matches(File.ReadAllText(Repository.PathOf("docs", "alerts.yaml")), "mosaik_[a-z_]+").Select(static m => m.Value).ToArray();
         Assert.True(used.Length > 7, $"only {used.Length} names were found");
         Assert.All(used, name => Assert.Contains(name, listed));
     }

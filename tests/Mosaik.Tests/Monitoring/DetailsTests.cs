@@ -30,6 +30,7 @@ public sealed class DetailsTests
     {
         CpuTime = Second,
         Memory = 5,
+        Findings = [new("a", FindingLevel.Unhealthy, "s", "c", "i", "f") { Group = "g" }, new("b", FindingLevel.Notice, "s", "", "", "")],
         Tags = [("ams", "ams")],
         Streams = [new StreamDetails("prices", [new ConsumerDetails(Other, 1, 2, 3 * Second, Second)])],
         Groups = [new GroupDetails("倉庫", 2, 1, 1, Second, 4, 2 * Second, 100)],
@@ -57,6 +58,7 @@ public sealed class DetailsTests
         Assert.True(StatusCodec.TryDecode([.. bytes, 0xbf, 1], Peer, out var read));
         var details = Assert.IsType<NodeDetails>(read.Details);
         Assert.Equal(("orders-1", Second, 5, "prices"), (read.Name, details.CpuTime, details.Memory, details.Streams[0].Name));
+        Assert.Equal(Details.Findings, details.Findings);
         Assert.Equal(Details.Tags, details.Tags);
         Assert.Equal(Details.Streams[0].Consumers, details.Streams[0].Consumers);
         Assert.Equal(Details.Groups, details.Groups);

@@ -200,11 +200,11 @@ public sealed class DrillTests
     }
 
     [Fact]
-    public void A_group_that_a_roll_out_has_not_bootstrapped_yet_is_a_notice()
+    public void A_group_that_a_roll_out_has_not_bootstrapped_yet_is_degraded()
     {
         var verdict = HealthAnalyzer.Analyze(Shop with { Groups = [Stock, Second with { Name = "orders", GivenName = "orders", Store = "orders", LeaderlessSince = Now.AddMinutes(-5) }] });
-        Assert.Equal((Healthy, "orders has not been bootstrapped yet."), (verdict.Headline, Assert.Single(verdict.Notices).Summary));
-        Assert.Equal("Let the roll-out continue, or start 2 more replicas.", verdict.Notices[0].Fix);
+        Assert.Equal((Level.Degraded, "orders has not been bootstrapped yet."), (verdict.Level, Assert.Single(verdict.Problems).Summary));
+        Assert.Equal("Let the roll-out continue, or start 2 more replicas.", verdict.Problems[0].Fix);
     }
 
     [Theory]
@@ -216,11 +216,20 @@ public sealed class DrillTests
         Assert.All(verdict.Problems.Concat(verdict.Notices), static found => Assert.Equal("Zone a holds a quorum of the voters of stock.", found.Summary));
     }
 
+    [Theory, InlineData(true, Healthy), InlineData(false, "stock changes its leader frequently.")]
+    public void The_leader_changes_of_a_rolling_update_are_no_problem(bool hasLeft, string headline)
+    {
+        NodeEvent[] change = [new(NodeEventKind.NewLeader, Web[1]) { OtherPeer = Web[2], Subject = Stock.Id }, new(NodeEventKind.Left, hasLeft ? Web[2] : Web[3])];
+        var events = Enumerable.Range(0, 6).SelectMany(_ => change, static (n, item) => new EventView(n, Now.AddMinutes(-n), item, [Web[1]]));
+        Assert.Equal(headline, HealthAnalyzer.Analyze(Shop with { Events = [.. events] }).Headline);
+    }
+
     private static void Expect(NetworkOverview overview, Level level, string what, string why, string impact, string fix)
     {
         var verdict = HealthAnalyzer.Analyze(overview);
         var problem = Assert.Single(verdict.Problems.Concat(verdict.Notices));
         Assert.Equal((level, what), (problem.Level, problem.Summary));
+        Assert.NotEmpty(problem.Code);
         Assert.Contains(why, problem.Cause, StringComparison.Ordinal);
         Assert.Contains(impact, problem.Impact, StringComparison.Ordinal);
         Assert.Contains(fix, problem.Fix, StringComparison.Ordinal);

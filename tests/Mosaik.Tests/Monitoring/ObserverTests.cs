@@ -81,7 +81,7 @@ public sealed class ObserverTests : IDisposable
     });
 
     [Fact]
-    public void Zones_appear_in_the_overview_and_a_new_group_is_a_notice() => _world.Run(async () =>
+    public void Zones_appear_in_the_overview_and_a_new_group_is_degraded() => _world.Run(async () =>
     {
         var nodes = new List<Network>();
         foreach (var zone in new[] { "west", "west", "east" })
@@ -89,7 +89,7 @@ public sealed class ObserverTests : IDisposable
         nodes[0].Collections.Map<string, int>("stock");
         await SecondsAsync(20);
         await using var watcher = await WatchAsync(1);
-        Assert.Equal((Level.Healthy, "stock has not been bootstrapped yet."), (watcher.Overview.Health.Level, Assert.Single(watcher.Overview.Health.Notices).Summary));
+        Assert.Equal((Level.Degraded, "stock has not been bootstrapped yet."), (watcher.Overview.Health.Level, Assert.Single(watcher.Overview.Health.Problems).Summary));
         nodes[1].Collections.Map<string, int>("stock");
         await nodes[2].Collections.Map<string, int>("stock").When.Online();
         await UntilAsync(watcher, static overview => overview.Health is { Problems: [], Notices: [{ Summary: "Zone west holds a quorum of the voters of stock." }] });

@@ -29,21 +29,21 @@ internal static partial class CollectionsLog
         + "When.Online() before reading.")]
     public static partial void ReadTooEarly(ILogger logger, StoreId store);
 
-    [LoggerMessage(5004, LogLevel.Warning,
-        "Collection {Store:N} is still offline, and no other node has it open so far. This is expected while a release that adds it is "
+    [LoggerMessage(EventId = 5004,
+        Message = "Collection {Store:N} is still offline, and no other node has it open so far. This is expected while a release that adds it is "
         + "rolled out. Otherwise, other nodes may have opened it with different types or options: compare the group id in their log event 5000 with {Group}.", EventName = "Alone")]
-    public static partial void OfflineWithoutPeers(ILogger logger, StoreId store, GroupId group);
+    public static partial void OfflineWithoutPeers(ILogger logger, LogLevel level, StoreId store, GroupId group);
 
     [LoggerMessage(5014, LogLevel.Warning,
         "Collection {Store:N} is still offline while this node starts {Count} groups and collections, of which {Backlog} wait for the "
         + "disk. They come online one after another. To start faster, use fewer collections, a faster disk or more cores.")]
     public static partial void ManyStarting(ILogger logger, StoreId store, int count, int backlog);
 
-    [LoggerMessage(5005, LogLevel.Warning,
-        "Collection {Store:N} is still offline: none of its {Members} members is the leader. If only readers are "
+    [LoggerMessage(EventId = 5005,
+        Message = "Collection {Store:N} is still offline: none of its {Members} members is the leader. If only readers are "
         + "running, start a writer. A new collection with Replicas=n or Safety.Majority(n) elects its first leader "
         + "when n replicas have opened it for writing.", EventName = "Leaderless")]
-    public static partial void NoLeader(ILogger logger, StoreId store, int members);
+    public static partial void NoLeader(ILogger logger, LogLevel level, StoreId store, int members);
 
     [LoggerMessage(5006, LogLevel.Warning,
         "The key property {Type}.{Member} is mutable. All readers on a node share the same key objects, so "

@@ -59,11 +59,11 @@ internal sealed class OfflineWarnings : IDisposable
         }
         else if (group.Bonds.Count == 0)
         {
-            CollectionsLog.OfflineWithoutPeers(_logger, _instance.StoreId, group.Id);
+            CollectionsLog.OfflineWithoutPeers(_logger, _context.WaitingLogLevel, _instance.StoreId, group.Id);
         }
         else if (group.Leader is null)
         {
-            CollectionsLog.NoLeader(_logger, _instance.StoreId, group.Bonds.Count + 1);
+            CollectionsLog.NoLeader(_logger, _context.WaitingLogLevel, _instance.StoreId, group.Bonds.Count + 1);
         }
     }
 }

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Mosaik.Diagnostics;
 using Mosaik.Discovery.Protocol;
 using Mosaik.Discovery.Protocol.Syncing;
@@ -195,7 +196,7 @@ internal sealed partial class DiscoveryDriver
         if (outcome == SyncOutcome.DifferentNetwork)
             DiscoveryLog.DifferentNetwork(Logger, start.Peer);
         else if (isFirst && outcome == SyncOutcome.Failed && error is MosaikException and not NetworkClosedException)
-            DiscoveryLog.NotReached(Logger, start.Peer, error.Message);
+            DiscoveryLog.NotReached(Logger, Local.Entry.Groups.IsEmpty ? LogLevel.Warning : Node.WaitingLogLevel, start.Peer, error.Message);
         else if (error is not null && outcome != SyncOutcome.Succeeded)
             DiscoveryLog.SyncFailed(Logger, start.Peer, error.Message);
         if (outcome == SyncOutcome.Failed && error is not NetworkClosedException)

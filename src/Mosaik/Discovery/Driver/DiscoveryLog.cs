@@ -94,8 +94,8 @@ internal static partial class DiscoveryLog
     [LoggerMessage(2024, LogLevel.Information, "The other process that used this node's identity is gone", EventName = "IdentityFree")]
     public static partial void DuplicateGone(ILogger logger);
 
-    [LoggerMessage(2022, LogLevel.Warning, "Cannot reach {Peer:N}, a configured peer. This node keeps retrying. {Problem}")]
-    public static partial void NotReached(ILogger logger, PeerId peer, string problem);
+    [LoggerMessage(EventId = 2022, Message = "Cannot reach {Peer:N}, a configured peer. This node keeps retrying. {Problem}")]
+    public static partial void NotReached(ILogger logger, LogLevel level, PeerId peer, string problem);
 
     [LoggerMessage(2030, LogLevel.Debug, "mDNS discovery found {Peer:N} at {Addresses}", EventName = "FoundNearby")]
     public static partial void MdnsPeerFound(ILogger logger, PeerId peer, string addresses);

@@ -91,7 +91,8 @@ internal sealed partial class DnsPeerSearch(
                 }
                 else if (fault is not null && !hasWarned && _node.Now - lastConnectedAt >= IsolationWarningDelay)
                 {
-                    LogNoPeerFound(discovery.Logger, name.Host, name.Port, fault.Detail);
+                    // The health evaluation notices missing peers only through the groups that need them.
+                    LogNoPeerFound(discovery.Logger, discovery.Local.Entry.Groups.IsEmpty ? LogLevel.Warning : _node.WaitingLogLevel, name.Host, name.Port, fault.Detail);
                     hasWarned = true;
                 }
 
@@ -166,6 +167,6 @@ internal sealed partial class DnsPeerSearch(
         || (IPAddress.IsLoopback(at.Address) && _node.Endpoint.LocalEndPoints.Any(
             own => own.Port == at.Port && (own.Address.Equals(IPAddress.Any) || own.Address.Equals(IPAddress.IPv6Any))));
 
-    [LoggerMessage(2041, LogLevel.Warning, "No peer found at dns:{Host}:{Port}: {Problem}. This node keeps retrying.", EventName = "LogNobody")]
-    private static partial void LogNoPeerFound(ILogger logger, string host, int port, string problem);
+    [LoggerMessage(EventId = 2041, Message = "No peer found at dns:{Host}:{Port}: {Problem}. This node keeps retrying.", EventName = "LogNobody")]
+    private static partial void LogNoPeerFound(ILogger logger, LogLevel level, string host, int port, string problem);
 }

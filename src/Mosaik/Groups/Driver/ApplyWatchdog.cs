@@ -26,6 +26,16 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
     /// <summary>The type of the state machine. It is set when the group is joined.</summary>
     public Type? Machine { get; set; }
 
+    /// <summary>The type of the first command of a batch that has been running for longer than <see cref="Limit"/>, or null.</summary>
+    public Type? BlockedCommand
+    {
+        get
+        {
+            lock (_lock)
+                return time.GetElapsedTime(_startedAt) >= Limit ? _command : null;
+        }
+    }
+
     /// <summary>Starts timing a batch of commands.</summary>
     /// <param name="command">The type of the first command.</param>
     /// <param name="count">The number of commands.</param>

@@ -75,6 +75,9 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Rate-limits clock warnings across groups, because every group detects the same skew.</summary>
     public LogLimiter ClockWarnings { get; } = new(discovery.Driver.TimeProvider, TimeSpan.FromMinutes(1));
 
+    /// <summary>The level of the messages that say that a group is waiting for other replicas to start.</summary>
+    public LogLevel WaitingLogLevel => Discovery.Driver.Node.WaitingLogLevel;
+
     /// <summary>Makes this node known to peers that do not know it.</summary>
     public CatalogExchangeCoalescer CatalogExchanges { get; } = new();
 

@@ -121,10 +121,10 @@ internal static partial class GroupsLog
         + "use LeadershipPreference.Observer).")]
     public static partial void TooManyVoters(ILogger logger, GroupId group, int seen, int limit);
 
-    [LoggerMessage(4041, LogLevel.Warning,
-        "Group {Group:N} has no quorum on this node: it reaches {Present} voters and needs {Needed}. Writes on this node wait or fail until "
+    [LoggerMessage(EventId = 4041,
+        Message = "Group {Group:N} has no quorum on this node: it reaches {Present} voters and needs {Needed}. Writes on this node wait or fail until "
         + "the quorum is restored. 'mosaik status' names the missing voters and says how to restore it.")]
-    public static partial void NoQuorum(ILogger logger, GroupId group, int present, int needed);
+    public static partial void NoQuorum(ILogger logger, LogLevel level, GroupId group, int present, int needed);
 
     [LoggerMessage(4042, LogLevel.Information,
         "Group {Group:N}: voter {Member} was added at log index {Index}. The group now has {Members} voters.")]

@@ -10,6 +10,7 @@ using Mosaik.Groups.Quotas.Protocol;
 using Mosaik.Jobs;
 using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Monitoring.Protocol;
+using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Details;
 using Mosaik.Networking;
 using Mosaik.Primitives;
@@ -70,6 +71,7 @@ internal sealed class StatusSource(
                 CpuTime = usesSystemClock ? Environment.CpuUsage.TotalTime / Environment.ProcessorCount : default,
                 Memory = usesSystemClock ? Environment.WorkingSet : 0,
                 Quotas = BudgetMonitor.Read(groups, UsageReport.MaxGroups),
+                Findings = _node.Findings.Read(),
                 Tags = [.. discovery.Driver.Local.Entry.Tags.Select(static tag => (tag, Name: tag.Name ?? "")).Where(static tag => tag.Name.Length > 0)],
                 Streams = [.. report.Streams.Take(StatusCodec.MaxListed).Select(DetailsOf)],
                 Groups = [.. report.Groups.Take(StatusCodec.MaxListed).Select(DetailsOf)],
@@ -89,6 +91,19 @@ internal sealed class StatusSource(
         };
     }
 
+    /// <summary>Evaluates the outcomes of this node's groups and work queues, and its heap.</summary>
+    public IEnumerable<Finding> ReadFindings(TimeSpan hungJobTime) =>
+    [
+        .. groups.Drivers.OrderBy(static group => group.GroupId).Select(GroupFindings.Find).OfType<Finding>(),
+        .. FindFullHeap(),
+        .. from queue in jobs.Opened
+           where queue.Group.IsOnline
+           from consumers in queue.GetStatistics().ConsumerGroups
+           let isSecret = queue.Options.Secret is not null
+           from finding in JobOutcomes.Evaluate(isSecret ? $"{queue.Group.Id:S}" : queue.Name, isSecret ? consumers with { Name = "" } : consumers, hungJobTime)
+           select finding with { Group = queue.Group.Id },
+    ];
+
     /// <summary>Returns the node-level configuration. The per-group configuration is not included.</summary>
     public NodeConfiguration ReadConfiguration() => new()
     {
@@ -104,6 +119,20 @@ internal sealed class StatusSource(
 
     /// <summary>Returns the other nodes that announce membership in a group.</summary>
     public IEnumerable<PeerId> MembersOf(GroupId id) => discovery.Catalog.PeersOf(id).Select(static peer => peer.Id);
+
+    /// <summary>Reports a heap that the application has filled. The memory quota does not reveal this while the node holds little data.</summary>
+    private IEnumerable<Finding> FindFullHeap()
+    {
+        var report = groups.Context.Budget.Report([]);
+        if (groups.Context.Budget.Probe is not { } probe || report.OtherHeap == 0 || report.Memory.Percent >= Usage.WarningPercent)
+            yield break;
+        if (new Usage(report.OtherHeap + report.Memory.Used, probe.HeapLimit) is { Percent: >= Usage.WarningPercent } heap)
+        {
+            yield return new Finding(
+                "heap-full", FindingLevel.Degraded, "The heap is nearly full.", $"Live objects use {heap.Percent}% of the heap ({heap}).",
+                "The process may run out of memory.", report.MemoryFix);
+        }
+    }
 
     private IReadOnlyList<PeerId> BondsOf(GroupId id) => [.. groups.Find(id)?.Bonds.Select(static bond => bond.PeerId) ?? []];
 

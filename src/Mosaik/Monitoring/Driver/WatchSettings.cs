@@ -6,6 +6,12 @@ internal sealed record WatchSettings
     /// <summary>The delay between a node's response and the next request.</summary>
     public TimeSpan Interval { get; init; } = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>The longest time between two overviews.</summary>
+    public TimeSpan MaxRefreshInterval { get; init; } = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Whether to poll only the peers that share a group with the local node.</summary>
+    public bool PollsOnlyMembers { get; init; }
+
     /// <summary>Whether the network overview includes the local node. True for dashboards and health checks inside an application.</summary>
     public bool IncludesSelf { get; init; }
 

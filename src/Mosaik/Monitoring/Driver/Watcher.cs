@@ -13,7 +13,7 @@ namespace Mosaik.Monitoring.Driver;
 /// </summary>
 internal sealed class Watcher : IAsyncDisposable
 {
-    private static readonly TimeSpan MaxRefreshInterval = TimeSpan.FromMilliseconds(500), ReconnectInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ReconnectInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(2.5), PortProbeDelay = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _lock = new();
@@ -100,7 +100,7 @@ internal sealed class Watcher : IAsyncDisposable
         {
             while (true)
             {
-                await pause.WaitAsync(_settings.Interval < MaxRefreshInterval ? _settings.Interval : MaxRefreshInterval, _stop.Token).ConfigureAwait(false);
+                await pause.WaitAsync(TimeMath.Min(_settings.Interval, _settings.MaxRefreshInterval), _stop.Token).ConfigureAwait(false);
                 Volatile.Write(ref _overview, Refresh());
                 Interlocked.Exchange(ref _updated, new Completion(_node.Links.Scheduler)).TrySetResult();
             }
@@ -146,7 +146,7 @@ internal sealed class Watcher : IAsyncDisposable
         }
     }
 
-    /// <summary>Gets or starts the poller of a peer. Returns null if too many peers are being polled.</summary>
+    /// <summary>Gets or starts the poller of a peer. Returns null if the settings exclude the peer.</summary>
     private StatusPoller? EnsurePoller(PeerInfo peer)
     {
         if (_polled.TryGetValue(peer.Id, out var polled) && polled.Entry.StartedAt != peer.StartedAt)
@@ -158,7 +158,7 @@ internal sealed class Watcher : IAsyncDisposable
 
         if (polled is null)
         {
-            if (_polled.Count >= _settings.MaxPolledNodes)
+            if (_polled.Count >= _settings.MaxPolledNodes || (_settings.PollsOnlyMembers && !peer.Groups.Any(_discovery.Driver.Local.Entry.Groups.Contains)))
                 return null;
             var timing = new PollTiming(_settings.Interval, ReconnectInterval, ResponseTimeout);
             _polled[peer.Id] = polled = new PolledPeer(new StatusPoller(_node, peer.Id, timing, () => RequestFor(peer.Id), OnReport), peer.Entry);

@@ -1,4 +1,5 @@
 using Mosaik.Collections.Protocol.Migrating;
+using Mosaik.Diagnostics;
 using Mosaik.Discovery.Driver.Readiness;
 using Mosaik.Discovery.Protocol.Readiness;
 
@@ -53,6 +54,25 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
         else if (awaited.State == ComponentState.Ready)
             awaited = ComponentReadiness.NotReady($"is not complete: {gate.Reason}");
         return worst.State > awaited.State ? worst : awaited;
+    }
+
+    /// <summary>Reports a migration that blocks calls to its target, or whose target lacks writes.</summary>
+    public IEnumerable<Finding> ReadFindings()
+    {
+        var warning = Warning;
+        if (gate.IsOpen && warning is null)
+            return [];
+        var name = target.Options.Secret is null ? Name : $"{target.Group.Id:S}";
+        var (code, level, state) = warning is not null ? ("migration-late-writes", FindingLevel.Degraded, "has missed writes")
+            : Step == MigrationStep.Refuse ? ("migration-stopped", FindingLevel.Unhealthy, "has stopped")
+            : ("migration-pending", FindingLevel.Degraded, "is not complete");
+
+        // A reason has the form "cause; fix". It can contain the name of the source, which a secret must keep from other nodes.
+        var reason = warning ?? (handles.Source.Shared.Options.Secret is null ? gate.Reason : "the reason is private; see the readiness check of the reporting nodes");
+        var parts = reason.Split("; ", 2);
+        var fix = parts is [_, var advice] ? $"{char.ToUpperInvariant(advice[0])}{advice[1..]}." : "Let the rollout continue on all replicas, or roll it back.";
+        var impact = warning is null ? $"Calls to {name} wait or fail on the reporting nodes." : $"{name} serves outdated data.";
+        return [new Finding(code, level, $"The migration to {name} {state}.", $"{name}: {parts[0]}.", impact, fix) { Group = target.Group.Id }];
     }
 
     private static ComponentReadiness CheckDependency(CollectionInstance collection, string role, ReadinessContext node) =>

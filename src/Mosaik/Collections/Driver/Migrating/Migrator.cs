@@ -37,6 +37,7 @@ internal sealed class Migrator : IAsyncDisposable
     private readonly MigrationCopier _copier;
     private readonly MigrationSource _source;
     private readonly MigrationReadiness _readiness;
+    private readonly IDisposable _findings;
     private readonly GroupsContext _context;
     private readonly ILogger _logger;
     private readonly TaskSet _tasks;
@@ -57,6 +58,7 @@ internal sealed class Migrator : IAsyncDisposable
         _readiness = new MigrationReadiness(target, handles, Gate);
         context.Discovery.Driver.Readiness.Add(_readiness);
         target.Group.DeferBackupWhile(() => !Gate.IsOpen && !Gate.IsCopied);
+        _findings = context.Discovery.Driver.Node.Findings.Register(_readiness.ReadFindings);
         _tasks.Start(RunAsync);
     }
 
@@ -80,6 +82,7 @@ internal sealed class Migrator : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _context.Discovery.Driver.Readiness.Remove(_readiness);
+        _findings.Dispose();
         _stop.Cancel();
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
         await _handles.DisposeAsync().ConfigureAwait(false);

@@ -16,6 +16,9 @@ internal sealed record ComponentReadiness(ComponentState State, string Reason)
     /// <summary>Whether the component serves calls although it reports a problem.</summary>
     public bool IsOnlyWarning { get; init; }
 
+    /// <summary>Whether no other replica can serve the component either, so that taking this replica out of service would not help.</summary>
+    public bool AffectsAllReplicas { get; init; }
+
     public static ComponentReadiness NotReady(string reason) => new(ComponentState.NotReady, reason);
 
     public static ComponentReadiness WithoutPeers(string reason) => new(ComponentState.NotReady, reason) { IsWaitingForPeers = true };

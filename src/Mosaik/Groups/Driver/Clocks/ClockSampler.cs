@@ -26,6 +26,7 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
     private TimeSpan _checkedAt;
     private TimeSpan? _skewedSince;
     private object? _voters;
+    private bool _isSkewReported, _isTimeAheadReported;
 
     public GroupTime Time { get; } = new(context.Node, calendar is not null);
 
@@ -77,8 +78,13 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
             var text = PeerClocks.Describe(TimeSpan.FromMilliseconds(skew));
             ClockIsSkewed(context.Logger, text, context.GroupId);
             context.Node.RecordEvent(new NodeEvent(NodeEventKind.ClockIgnored, context.LocalId) { Text = text });
+            _isSkewReported = true;
         }
 
+        if (hasQuorum && _skewedSince is null)
+            ReportCorrection(ref _isSkewReported, default(UniqueId?));
+        if (hasQuorum && !needsRewind)
+            ReportCorrection(ref _isTimeAheadReported, (UniqueId)context.GroupId);
         if (!needsRewind || !status.IsLeader)
             return;
         if (status.ActiveLevel >= AgreedClock.RewindLevel)
@@ -89,7 +95,16 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
         {
             TimeIsAhead(context.Logger, context.GroupId, Time.Current, obstacle.Reason);
             context.Node.RecordEvent(new NodeEvent(NodeEventKind.TimeAhead, context.LocalId) { Subject = (UniqueId)context.GroupId, Text = obstacle.Reason });
+            _isTimeAheadReported = true;
         }
+    }
+
+    /// <summary>Ends a finding in the status, which would otherwise remain until the event that reported it has aged.</summary>
+    private void ReportCorrection(ref bool isReported, UniqueId? subject)
+    {
+        if (isReported)
+            context.Node.RecordEvent(new NodeEvent(NodeEventKind.ClockCorrected, context.LocalId) { Subject = subject });
+        isReported = false;
     }
 
     private static void Send(BondConnection bond, byte[] message)

@@ -163,7 +163,7 @@ internal sealed class BootstrapGuard(GroupContext context)
         else if (context.Now - (_waitingSince ??= context.Now) >= WarnAfter)
         {
             _waitingSince = context.Now;
-            DefinitionsLog.BootstrapWaits(context.Logger, context.GroupId, reason);
+            DefinitionsLog.BootstrapWaits(context.Logger, context.Node.WaitingLogLevel, context.GroupId, reason);
         }
     }
 }

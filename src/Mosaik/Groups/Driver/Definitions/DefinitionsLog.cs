@@ -20,8 +20,8 @@ internal static partial class DefinitionsLog
     [LoggerMessage(4203, LogLevel.Information, "Group {Group:N} is no longer suspended on this node.")]
     public static partial void Resumed(ILogger logger, GroupId group);
 
-    [LoggerMessage(4204, LogLevel.Warning, "Group {Group:N} has no leader: {Reason}.")]
-    public static partial void BootstrapWaits(ILogger logger, GroupId group, string reason);
+    [LoggerMessage(EventId = 4204, Message = "Group {Group:N} has no leader: {Reason}.")]
+    public static partial void BootstrapWaits(ILogger logger, LogLevel level, GroupId group, string reason);
 
     [LoggerMessage(4205, LogLevel.Information,
         "Group {Group:N}: this node has the latest data from the time without a quorum (up to {Last}) and bootstraps the group with it. " +

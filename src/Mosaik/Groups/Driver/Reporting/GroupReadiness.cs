@@ -78,6 +78,7 @@ internal sealed class GroupReadiness(GroupsContext context, GroupInstance group)
             Failure = driver.Statistics.Failure,
             MissingVoters = MissingVotersText.Of(status.Core),
             HasUnreachedMembers = catalog.PeersOf(group.Id).Any(peer => IsAbsent(peer.Id)),
+            AreAllVotersAccountedFor = absent.TrueForAll(context.Discovery.Driver.Node.Events.HasLeft),
             IsClosedOnPeer = announced.Exists(static s => s.Has(SightingFacts.Closed)),
             AbsentVotersAreRunning = absent.Count > 0 && absent.TrueForAll(voter => catalog.GetSigned(voter) is not null),
         };

@@ -11,14 +11,26 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// <param name="name">The group name that may be shared with other nodes, or null if it is private.</param>
 internal sealed class GroupStatistics(GroupsContext node, GroupId group, string? name)
 {
+    private const long NothingPending = -1;
+
     private readonly Lock _lock = new();
     private (long Count, TimeSpan Time) _writes;
     private TimeSpan _leaderChangedAt = node.Now;
     private PeerId? _lastLeader;
     private object? _sampledCall;
     private TimeSpan _sampleStart;
+    private long _pendingSinceTicks = NothingPending;
 
     public string? Name => name;
+
+    /// <summary>The name that other nodes may see. For a group with a private name, this is the start of its id.</summary>
+    public string SharedName => name ?? $"{Group:S}";
+
+    /// <summary>How long this leader has had uncommitted entries without committing any entry.</summary>
+    public TimeSpan CommitWait => Volatile.Read(ref _pendingSinceTicks) is not NothingPending and var since ? node.Now - new TimeSpan(since) : TimeSpan.Zero;
+
+    /// <summary>Whether a flush has been pending for several seconds.</summary>
+    public bool IsFlushStalled { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     /// <summary>Why the group has terminated. It is set before the last status is published.</summary>
     public Exception? Failure { get; private set; }
@@ -66,6 +78,14 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
         var time = node.Now - _sampleStart;
         lock (_lock)
             _writes = (_writes.Count + 1, _writes.Time + time);
+    }
+
+    public void OnStatusChanged(GroupStatus before, GroupStatus after)
+    {
+        if (!after.IsLeader || after.Log.Index <= after.Committed.Index)
+            Volatile.Write(ref _pendingSinceTicks, NothingPending);
+        else if (_pendingSinceTicks == NothingPending || after.Committed != before.Committed)
+            Volatile.Write(ref _pendingSinceTicks, node.Now.Ticks);
     }
 
     public void OnEvent(RaftEvent item)

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Mosaik.Groups.Persistence.Driver;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
@@ -50,10 +51,10 @@ internal sealed class RaftEventLog(GroupContext context)
                 GroupsLog.TooManyVoters(logger, group, e.Seen, e.Limit);
                 break;
             case RaftEvent.NoQuorum e:
-                GroupsLog.NoQuorum(logger, group, e.Present, e.Needed);
+                GroupsLog.NoQuorum(logger, _lastLeader is null ? context.Node.WaitingLogLevel : LogLevel.Warning, group, e.Present, e.Needed);
                 break;
             case RaftEvent.WaitsForData:
-                StorageLog.WaitsForData(logger, group);
+                StorageLog.WaitsForData(logger, context.Node.WaitingLogLevel, group);
                 break;
             case RaftEvent.WaitsForKnownPeers e:
                 StorageLog.WaitsForKnownPeers(logger, group, context.Options.RejoinTimeout, e.Missing.Select(static p => p.ToString("N", null)));

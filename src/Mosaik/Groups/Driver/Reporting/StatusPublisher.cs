@@ -86,6 +86,7 @@ internal sealed class StatusPublisher
             _logGauge?.OnLogChanged();
         if (!ReferenceEquals(current.VoterRecords, before.Core.VoterRecords) || current.TargetVoters != before.Core.TargetVoters)
             CheckDisks(current);
+        _context.Statistics.OnStatusChanged(before, after);
         Status.Publish(after);
     }
 

@@ -397,9 +397,12 @@ internal sealed class JournalDriver
     {
         if (!Journal.IsWriting)
             Outage = null;
+        if (!Journal.IsWriting || _pendingFlush.Polls == 0)
+            _context.Statistics.IsFlushStalled = false;
         if (!Journal.IsWriting || _context.Now < _pendingFlush.PollAt)
             return;
         _pendingFlush = _pendingFlush with { PollAt = _context.Now + PollInterval, Polls = _pendingFlush.Polls + 1 };
+        _context.Statistics.IsFlushStalled = true;
         if (_pendingFlush.Polls == 1)
             StorageLog.Slow(_context.Logger, _id, Path, PollInterval);
         if (_pendingFlush.Polls == MaxPolls)

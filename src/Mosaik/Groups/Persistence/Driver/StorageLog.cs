@@ -40,10 +40,10 @@ internal static partial class StorageLog
         "The directory stays locked until the disk responds.")]
     public static partial void Abandoned(ILogger logger, GroupId group, string folder, TimeSpan time);
 
-    [LoggerMessage(4107, LogLevel.Warning,
-        "Group {Group:N}: this node has no data for the group and waits for a member that does. It does not "
+    [LoggerMessage(EventId = 4107,
+        Message = "Group {Group:N}: this node has no data for the group and waits for a member that does. It does not "
         + "bootstrap an empty group, because AllowBootstrap is false or its directory was corrupted.")]
-    public static partial void WaitsForData(ILogger logger, GroupId group);
+    public static partial void WaitsForData(ILogger logger, LogLevel level, GroupId group);
 
     [LoggerMessage(4108, LogLevel.Warning,
         "Group {Group:N}: before it can become leader, this node waits up to {Time} for members that may have "

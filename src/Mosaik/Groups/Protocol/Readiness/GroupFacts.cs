@@ -28,6 +28,9 @@ internal sealed record GroupFacts(RaftStatus Core, TimeSpan Age)
     /// <summary>Whether the nodes of all absent voters appear to be running, because they are in the discovery catalog.</summary>
     public bool AbsentVotersAreRunning { get; init; }
 
+    /// <summary>Whether every voter is either connected to this member or has announced its shutdown.</summary>
+    public bool AreAllVotersAccountedFor { get; init; }
+
     /// <summary>Whether a peer has the group's data on its disk and does not have the group open.</summary>
     public bool IsClosedOnPeer { get; init; }
 

@@ -41,15 +41,23 @@ internal static class ReadinessRule
             return ComponentReadiness.NotReady($"has no data: {core.BootstrapObstacle}");
         if (!core.IsOnline)
         {
-            return OfRollOut(group, node) ?? (group.MissingVoters is { } missing
+            var offline = group.MissingVoters is { } missing
                 ? ComponentReadiness.WithoutPeers($"has no leader: {missing}")
-                : ComponentReadiness.NotReady(core.Leader is null ? "has no leader" : "is catching up"));
+                : ComponentReadiness.NotReady(core.Leader is null ? "has no leader" : "is catching up");
+            return OfRollOut(group, node) ?? offline with { AffectsAllReplicas = IsLeaderlessEverywhere(group) };
         }
 
         if (!group.HasSettled)
             return ComponentReadiness.NotReady($"has not yet made this node a voter in place of one that is gone{VoterRecord.DescribeMissing(core.VoterRecords)}");
         return group.RequiresQuorum || group.WasReady ? ComponentReadiness.Ready : node.EvaluateJoining(group.Age, group.HasUnreachedMembers);
     }
+
+    /// <summary>
+    /// Whether a member that has been serving has evidence that the other members have no leader either. A silent voter is no evidence,
+    /// because it may be part of a working quorum on the other side of a partition.
+    /// </summary>
+    private static bool IsLeaderlessEverywhere(GroupFacts group) => group is { RequiresQuorum: true, HasSettled: true, Core.Leader: null }
+        && (group.Core.QuorumStatus.LacksQuorum ? group.AreAllVotersAccountedFor : group.LeaderlessFor < GracePeriod);
 
     /// <summary>
     /// Returns the readiness of a group that is offline because a rolling update is incomplete, or null if it may be offline for another

@@ -55,6 +55,7 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
             NodeEventKind.ClocksDiffer => (Level.Degraded, $"{peer} and {reporters} reject each other because of clock skew", $"The clock of {peer} is {data.Text} that of {reporters}."),
             NodeEventKind.ClockIgnored => (Level.Degraded, $"the clock of {peer} is skewed", $"It is {data.Text} the time of the voters."),
             NodeEventKind.TimeAhead => (Level.Degraded, $"the agreed time of {subject} is in the future", $"It cannot be set back, because {data.Text}."),
+            NodeEventKind.ClockCorrected => (Level.Healthy, $"{(data.Subject is null ? $"the clock of {peer}" : $"the agreed time of {subject}")} is correct again", ""),
             NodeEventKind.OtherNetwork => (Level.Degraded, $"{peer} uses a different network name", $"It is a configured peer of {reporters}."),
             NodeEventKind.IdentityShared => (Level.Degraded, $"two processes use the identity of {peer}", $"The other process is at {data.Text}."),
             _ => (Level.Healthy, $"only one process uses the identity of {peer} again", ""),

@@ -213,7 +213,8 @@ internal sealed partial class HealthAnalyzer
         foreach (var item in RecentEvents(NodeEventKind.ClockIgnored, OngoingEventAge).Concat(RecentEvents(NodeEventKind.TimeAhead, OngoingEventAge))
             .DistinctBy(static item => (item.Data.Peer, item.Data.Subject)))
         {
-            if (item.Data.Peer is not { } peer || !HasRunSince(peer, item))
+            if (item.Data.Peer is not { } peer || !HasRunSince(peer, item)
+                || RecentEvents(NodeEventKind.ClockCorrected, _overview.At - item.At).Any(later => later.Data.Peer == peer && later.Data.Subject == item.Data.Subject))
                 continue;
             var problem = item.Data.Kind == NodeEventKind.ClockIgnored
                 ? new Problem(
@@ -221,7 +222,8 @@ internal sealed partial class HealthAnalyzer
                     "Expiration and schedules ignore this clock, but times that the application reads from it are wrong.", ClockSkewFix)
                 : new Problem(
                     Level.Degraded, $"The agreed time of {EventFormatter.SubjectOf(_overview, item.Data)} is in the future.",
-                    $"It cannot be set back, because {item.Data.Text}.", "Rows with an absolute lifetime expire early.", "Start and upgrade all members.");
+                    $"It cannot be set back, because {item.Data.Text}.", "Rows with an absolute lifetime expire early.", "Start and upgrade all members.")
+                { Code = "time-ahead" };
             _problems.Add(problem with { Since = item.At });
         }
     }

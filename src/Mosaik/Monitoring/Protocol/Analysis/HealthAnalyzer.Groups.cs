@@ -16,7 +16,7 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private static readonly TimeSpan MaxElectionTime = TimeSpan.FromSeconds(8);
 
-    private static readonly TimeSpan MaxStallTime = TimeSpan.FromSeconds(15), LeaderWindow = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan MaxStallTime = TimeSpan.FromSeconds(15), LeaderWindow = TimeSpan.FromMinutes(10), HandoverTime = TimeSpan.FromSeconds(30);
 
     private static string QuorumLossSummary(List<GroupView> stopped)
     {
@@ -140,7 +140,7 @@ internal sealed partial class HealthAnalyzer
         {
             var (cause, fix) = ExplainMissingVoters(stopped);
             _problems.Add(new Problem(Level.Unhealthy, QuorumLossSummary(stopped), cause, QuorumLossImpact(stopped), fix ?? QuorumLossFix(stopped, []))
-            { Since = stopped.Min(static group => group.LeaderlessSince), Subjects = Subjects(stopped, Level.Unhealthy) });
+            { Code = "quorum-lost", Since = stopped.Min(static group => group.LeaderlessSince), Subjects = Subjects(stopped, Level.Unhealthy) });
         }
 
         if (degraded.Count > 0)
@@ -186,29 +186,30 @@ internal sealed partial class HealthAnalyzer
     }
 
     /// <summary>
-    /// Finds new groups that are waiting for enough replicas to bootstrap. This is normal during a first start or a rollout, so it is only
-    /// a notice.
+    /// Finds new groups that are waiting for enough replicas to bootstrap. This is normal during a first start or a rollout, but calls
+    /// to the groups fail, so the network is not healthy yet.
     /// </summary>
     private void FindPendingBootstraps()
     {
-        foreach (var similar in UnexplainedGroups.Where(static group => group.AwaitsBootstrap is not null).GroupBy(static group => group.AwaitsBootstrap.GetValueOrDefault()).ToList())
+        var pending = UnexplainedGroups.Where(group => group.AwaitsBootstrap is not null && !IsHaltedByMigration(group));
+        foreach (var similar in pending.GroupBy(static group => group.AwaitsBootstrap.GetValueOrDefault()).ToList())
         {
             var (groups, (present, needed)) = (similar.ToList(), similar.Key);
             var unanswered = _overview.Faults.Where(fault => fault.Data.IsSeedFault && IsMember(groups[0], fault.Node)).ToList();
             var (cause, fix) = unanswered.Count > 0 ? DescribePeerFaults(unanswered) : ("", "");
             _problems.Add(new Problem(
-                Level.Healthy,
+                Level.Degraded,
                 SentenceAbout(groups, "has not been bootstrapped yet.", "have not been bootstrapped yet."),
                 Phrases.Join($"Bootstrapping needs {Phrases.Count(needed, "member")}, and {present} {Phrases.Plural(present, "is", "are")} present.", cause),
                 $"Calls to {NamesOf(groups)} wait or fail until then. No data is at risk.",
                 Phrases.Join($"Let the roll-out continue, or start {Phrases.Count(needed - present, "more replica")}.", fix.Length > 0 ? $"If they are already running: {fix}" : ""))
-            { Since = groups.Min(static group => group.LeaderlessSince), Subjects = Subjects(groups, Level.Healthy) });
+            { Since = groups.Min(static group => group.LeaderlessSince), Subjects = Subjects(groups, Level.Degraded) });
         }
     }
 
     private void FindLeaderless()
     {
-        var leaderless = UnexplainedGroups.Where(group => _overview.At - group.LeaderlessSince >= MaxElectionTime
+        var leaderless = UnexplainedGroups.Where(group => _overview.At - group.LeaderlessSince >= MaxElectionTime && group.AwaitsBootstrap is null
             && group.Members.All(member => member.Status is not null || IsUnresponsive(member.Node)));
         foreach (var similar in leaderless.GroupBy(static group => group.MissingVoters, StringComparer.Ordinal).ToList())
         {
@@ -261,7 +262,11 @@ internal sealed partial class HealthAnalyzer
 
     private void FindFlappingLeaders()
     {
-        var changes = RecentEvents(NodeEventKind.NewLeader, LeaderWindow).Where(static item => item.Data.OtherPeer is not null).ToLookup(static item => item.Data.Subject);
+        // A leader that shuts down hands over its role, which a rolling update can cause once per replica.
+        var departures = RecentEvents(NodeEventKind.Left, LeaderWindow + HandoverTime).ToLookup(static item => item.Data.Peer, static item => item.At);
+        var changes = RecentEvents(NodeEventKind.NewLeader, LeaderWindow)
+            .Where(item => item.Data.OtherPeer is { } previous && !departures[previous].Any(at => (at - item.At).Duration() < HandoverTime))
+            .ToLookup(static item => item.Data.Subject);
         var flapping = UnexplainedGroups.Where(group => changes[group.Id].Count() > MaxLeaderChanges).ToList();
         if (flapping.Count == 0)
             return;

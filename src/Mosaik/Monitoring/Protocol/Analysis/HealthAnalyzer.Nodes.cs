@@ -24,7 +24,7 @@ internal sealed partial class HealthAnalyzer
             $"All {nodes.Count} nodes have stopped answering. It is more likely that {_overview.WatcherName} has lost its connection than that all of them have failed.",
             "The current state of the network is unknown.",
             "Check the network connection of this host, or run the command on another host.")
-        { Since = nodes.Max(static node => node.Outage?.Since) });
+        { Code = "node-unreachable", Since = nodes.Max(static node => node.Outage?.Since) });
         return true;
     }
 
@@ -130,6 +130,7 @@ internal sealed partial class HealthAnalyzer
         };
         _problems.Add(stopped.Count == 0 ? problem : problem with
         {
+            Code = "quorum-lost",
             Level = Level.Unhealthy,
             Summary = QuorumLossSummary(stopped),
             Impact = Phrases.Join(QuorumLossImpact(stopped), consequences),

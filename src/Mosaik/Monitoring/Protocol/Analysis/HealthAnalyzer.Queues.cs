@@ -5,48 +5,52 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 // Rules for work queues whose jobs are not being processed.
 internal sealed partial class HealthAnalyzer
 {
-    private const double NearlyFull = 0.9;
-
     // How long the oldest job must have waited before missing workers or a backlog count as a problem. The thresholds avoid false alarms
     // for a worker restart or a short burst of jobs.
     private static readonly TimeSpan NoWorkerThreshold = TimeSpan.FromSeconds(10), BacklogThreshold = TimeSpan.FromMinutes(1);
 
-    private static IEnumerable<Problem> ProblemsOf(string name, WorkQueueStatistics queue)
+    private IEnumerable<Problem> ProblemsOf(string name, WorkQueueStatistics queue)
     {
-        if (queue.Bytes >= NearlyFull * queue.MaxBytes)
+        if (queue.Bytes >= JobOutcomes.NearlyFull * queue.MaxBytes)
         {
             yield return new Problem(
                 Level.Degraded, $"The work queue {name} is full or nearly full.", $"It uses {Phrases.Count(queue.Bytes)} of {Phrases.Count(queue.MaxBytes)} bytes.",
-                "Enqueuing waits and then fails when there is no room.", "Add workers, remove dead letters and unused consumer groups, or raise MaxBytes.");
+                "Enqueuing waits and then fails when there is no room.", "Add workers, remove dead letters and unused consumer groups, or raise MaxBytes.")
+            { Code = "queue-full" };
         }
 
         foreach (var group in queue.ConsumerGroups)
         {
-            var subject = group.Name.Length == 0 ? $"The work queue {name}" : $"The consumer group {group.Name} of the work queue {name}";
-            var backlog = $"{Phrases.Count(group.Waiting, "job")} {Phrases.Plural(group.Waiting, "is", "are")} waiting, the oldest for {Phrases.Rounded(group.OldestAge.TotalSeconds)} s.";
+            var (subject, backlog) = (JobOutcomes.Describe(name, group), JobOutcomes.DescribeBacklog(group));
             if (group.Workers == 0)
             {
                 yield return new Problem(
                     group.OldestAge >= NoWorkerThreshold ? Level.Degraded : Level.Healthy, $"{subject} has no worker.",
                     group.Waiting > 0 ? backlog : "No running node processes its jobs.",
-                    "Its jobs are kept until the queue is full.", "Start its service, or run 'mosaik jobs remove-group' if the service is retired.");
+                    "Its jobs are kept until the queue is full.", "Start its service, or run 'mosaik jobs remove-group' if the service is retired.")
+                { Code = "no-worker" };
             }
-            else if (group.OldestAge >= BacklogThreshold && group.EnqueuedPerSecond > group.CompletedPerSecond)
+            else if (group.OldestAge >= BacklogThreshold && group.EnqueuedPerSecond > group.CompletedPerSecond && !IsBacklogExplained(subject))
             {
                 yield return new Problem(
                     Level.Degraded, $"{subject} has a growing backlog.",
                     $"{Phrases.Rounded(60 * group.EnqueuedPerSecond)} jobs arrive per minute, and {Phrases.Rounded(60 * group.CompletedPerSecond)} are completed.", backlog,
-                    "Raise the concurrency or add replicas. Look for stuck jobs with 'mosaik jobs running', and for failing jobs in the log.");
+                    "Raise the concurrency or add replicas. Look for stuck jobs with 'mosaik jobs running', and for failing jobs in the log.")
+                { Code = "jobs-backlog" };
             }
 
             if (group.DeadLetters > 0)
             {
                 yield return new Problem(
                     Level.Healthy, $"{subject} has dead letters.", $"{Phrases.Count(group.DeadLetters, "job")} failed permanently.",
-                    "Dead letters do not run again, and count against MaxBytes.", "Inspect them with 'mosaik jobs dead', then requeue or remove them.");
+                    "Dead letters do not run again, and count against MaxBytes.", "Inspect them with 'mosaik jobs dead', then requeue or remove them.")
+                { Code = "dead-letters" };
             }
         }
     }
+
+    private bool IsBacklogExplained(string subject) => _problems.Exists(problem => problem.Code is "jobs-failing" or "jobs-hung" or "jobs-paused" or "jobs-stalled"
+        && problem.Summary.StartsWith($"{subject} ", StringComparison.Ordinal));
 
     private void FindBacklogs()
     {
@@ -54,7 +58,7 @@ internal sealed partial class HealthAnalyzer
         {
             // Skip queues without a leader. Their root cause is the lost quorum, which another rule reports.
             if (group is { Leader: not null, Queue: { } queue })
-                _problems.AddRange(ProblemsOf(group.Name, queue).Select(problem => problem with { Subjects = Subjects([group], problem.Level) }));
+                _problems.AddRange(ProblemsOf(group.Name, queue).Select(problem => problem with { Subjects = Subjects([group], problem.Level) }).ToList());
         }
     }
 }

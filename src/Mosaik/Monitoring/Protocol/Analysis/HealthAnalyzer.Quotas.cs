@@ -32,6 +32,6 @@ internal sealed partial class HealthAnalyzer
                 "At the quota, writes that add data are refused. Reads and removals continue.",
                 older.Count > 0 ? $"Writes from older releases ignore quotas: {NamesOf(older.Select(static node => node.Id))}." : ""),
             fix)
-        { Nodes = [.. full.Select(static node => node.Id)] });
+        { Code = $"{resource}-quota", Nodes = [.. full.Select(static node => node.Id)] });
     }
 }

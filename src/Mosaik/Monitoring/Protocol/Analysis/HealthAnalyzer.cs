@@ -28,35 +28,37 @@ internal sealed partial class HealthAnalyzer
     public static HealthAssessment Analyze(NetworkOverview overview)
     {
         var analyzer = new HealthAnalyzer(overview);
-        analyzer.FindKeyMismatches();
+        analyzer.Run("key-mismatch", analyzer.FindKeyMismatches);
         if (!analyzer.FindIsolatedWatcher())
         {
-            analyzer.FindHistoryConflicts();
-            analyzer.FindSharedIdentities();
-            analyzer.FindSeparateClusters();
-            analyzer.FindUnresolvedPeers();
-            analyzer.FindDefinitionConflicts();
-            analyzer.FindPartition();
-            analyzer.FindRejoiningGroups();
-            analyzer.FindFailedGroups();
-            analyzer.FindUnresponsiveNodes();
-            analyzer.FindVoterCountMismatches();
-            analyzer.FindMissingVoters();
-            analyzer.FindPendingBootstraps();
-            analyzer.FindLeaderless();
-            analyzer.FindStuckMembers();
-            analyzer.FindSlowConsumers();
-            analyzer.FindUndecodable();
-            analyzer.FindRenamedStreams();
-            analyzer.FindRollbacks();
-            analyzer.FindFlappingLeaders();
-            analyzer.FindRejectedNodes();
-            analyzer.FindWrongClocks();
-            analyzer.FindQuorumsInOneZone();
-            analyzer.FindQuorumsWithoutDisks();
+            analyzer.Run("history-conflict", analyzer.FindHistoryConflicts);
+            analyzer.Run("shared-identity", analyzer.FindSharedIdentities);
+            analyzer.Run("separate-clusters", analyzer.FindSeparateClusters);
+            analyzer.Run("peers-unresolved", analyzer.FindUnresolvedPeers);
+            analyzer.Run("definition-conflict", analyzer.FindDefinitionConflicts);
+            analyzer.Run("partition", analyzer.FindPartition);
+            analyzer.Run("group-suspended", analyzer.FindRejoiningGroups);
+            analyzer.Run("group-failed", analyzer.FindFailedGroups);
+            analyzer.Run("node-down", analyzer.FindUnresponsiveNodes);
+            analyzer.Run("replicas-mismatch", analyzer.FindVoterCountMismatches);
+            analyzer.Run("voters-missing", analyzer.FindMissingVoters);
+            analyzer.AddReportedCauses();
+            analyzer.Run("bootstrap-pending", analyzer.FindPendingBootstraps);
+            analyzer.Run("no-leader", analyzer.FindLeaderless);
+            analyzer.Run("member-lagging", analyzer.FindStuckMembers);
+            analyzer.Run("slow-consumer", analyzer.FindSlowConsumers);
+            analyzer.Run("undecodable", analyzer.FindUndecodable);
+            analyzer.Run("renamed-type", analyzer.FindRenamedStreams);
+            analyzer.Run("writes-lost", analyzer.FindRollbacks);
+            analyzer.Run("leader-flapping", analyzer.FindFlappingLeaders);
+            analyzer.Run("node-rejected", analyzer.FindRejectedNodes);
+            analyzer.Run("clock-skew", analyzer.FindWrongClocks);
+            analyzer.Run("single-zone", analyzer.FindQuorumsInOneZone);
+            analyzer.Run("no-disks", analyzer.FindQuorumsWithoutDisks);
             analyzer.FindFullNodes();
+            analyzer.AddReportedOutcomes();
             analyzer.FindBacklogs();
-            analyzer.FindUnreachableFromWatcher();
+            analyzer.Run("node-unreachable", analyzer.FindUnreachableFromWatcher);
         }
 
         return new HealthAssessment([.. analyzer._problems.Where(static problem => problem.Level > Level.Healthy).OrderByDescending(static problem => problem.Level)])
@@ -94,6 +96,18 @@ internal sealed partial class HealthAnalyzer
         return worst.Present == worst.Quorum
             ? SentenceAbout(similar, $"still accepts writes with {voters}, but cannot lose another one.", $"still accept writes with {voters}, but cannot lose another one.")
             : SentenceAbout(similar, $"still accepts writes with {voters}; the quorum is {worst.Quorum}.", $"still accept writes with {voters}; the quorum is {worst.Quorum}.");
+    }
+
+    /// <summary>Runs a rule, and assigns <paramref name="code"/> to those of its problems that have no more specific code.</summary>
+    private void Run(string code, Action rule)
+    {
+        var first = _problems.Count;
+        rule();
+        for (var i = first; i < _problems.Count; i++)
+        {
+            if (_problems[i].Code.Length == 0)
+                _problems[i] = _problems[i] with { Code = code };
+        }
     }
 
     private string NamesOf(IEnumerable<PeerId> nodes) => Phrases.List(nodes.Select(_overview.NameOf));

@@ -23,6 +23,9 @@ internal enum Level
 /// <param name="Fix">The recommended action.</param>
 internal sealed record Problem(Level Level, string Summary, string Cause, string Impact, string Fix)
 {
+    /// <summary>The permanent name of this kind of problem, for alerts and scripts.</summary>
+    public string Code { get; init; } = "";
+
     /// <summary>When the problem started, or null if unknown.</summary>
     public DateTimeOffset? Since { get; init; }
 

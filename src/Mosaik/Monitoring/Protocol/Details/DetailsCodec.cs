@@ -55,6 +55,8 @@ internal static class DetailsCodec
             writer.WriteByte(QuotasTag);
             writer.WriteBytes(quotas.Encode());
         }
+
+        FindingsCodec.Write(ref writer, details.Findings);
     }
 
     public static NodeFigures Read(ref PostcardReader reader, NodeFigures report) => report with
@@ -78,6 +80,7 @@ internal static class DetailsCodec
         Conflicts = ConflictsCodec.Read(ref reader),
         LongReasons = LongReasonsCodec.Read(ref reader),
         Quotas = reader.TryReadSectionTag(QuotasTag) && reader.TryReadBytes(out var quotas) ? UsageReport.Decode(quotas) : null,
+        Findings = FindingsCodec.Read(ref reader),
     };
 
     private static void Write(ref PostcardWriter writer, StreamDetails stream)

@@ -19,6 +19,9 @@ internal sealed record NodeDetails
     /// <summary>The node's memory and disk quota usage, or null if it is not reported.</summary>
     public UsageReport? Quotas { get; init; }
 
+    /// <summary>The conditions that the node's modules report.</summary>
+    public IReadOnlyList<Finding> Findings { get; init; } = [];
+
     /// <summary>The node's tags and their names. Tags that are known only by id are omitted.</summary>
     public IReadOnlyList<(Tag Id, string Name)> Tags { get; init; } = [];
 

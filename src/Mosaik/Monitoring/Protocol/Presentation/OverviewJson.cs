@@ -107,6 +107,7 @@ internal static class OverviewJson
         Write(writer, "problem.cause", problem.Cause);
         Write(writer, "problem.impact", problem.Impact);
         Write(writer, "problem.fix", problem.Fix);
+        writer.WriteString("code", problem.Code);
     }
 
     private static void Write(Utf8JsonWriter writer, NodeView node, NetworkOverview overview)

@@ -129,6 +129,9 @@ internal sealed record NodeView(PeerId Id, string Name, NodeState State)
     public long? Memory { get; init; }
 
     public UsageReport? Quotas { get; init; }
+
+    /// <summary>The conditions that the node's modules report.</summary>
+    public IReadOnlyList<Finding> Findings { get; init; } = [];
 }
 
 /// <summary>A fault that a node currently reports.</summary>

@@ -161,6 +161,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
                 Uptime = current?.Uptime ?? entry.UptimeAt(Now),
                 CpuPercent = current?.Details?.CpuTime > TimeSpan.Zero ? 100 * node.Samples.RateOf(static s => s.Status.Details?.CpuTime.TotalSeconds) : null,
                 Quotas = current?.Details?.Quotas,
+                Findings = current?.Details?.Findings ?? [],
                 Memory = current?.Details?.Memory is > 0 and var memory ? memory : null,
             };
         }

@@ -1,0 +1,55 @@
+using Mosaik.Diagnostics;
+
+namespace Mosaik.Groups.Driver.Reporting;
+
+/// <summary>Detects a member that cannot serve calls although its group may have a leader and a quorum.</summary>
+internal static class GroupFindings
+{
+    private static readonly TimeSpan MaxCommitTime = TimeSpan.FromSeconds(10);
+
+    /// <summary>Returns the most specific finding, or null. A stopped or suspended member has its own section in the status report.</summary>
+    public static Finding? Find(GroupDriver group)
+    {
+        var (status, name) = (group.Status.Current, group.Statistics.SharedName);
+        if (status.State == GroupState.Terminated || status.Suspension is not null)
+            return null;
+        if (group.Context.ApplyWatchdog.BlockedCommand is { } command)
+        {
+            return Create(
+                "apply-blocked", $"The state machine of {name} is blocked.", $"Apply has not returned from a command of type {command.Name} for more than 5 s.",
+                "Remove the blocking call or the endless loop from Apply, and restart the reporting nodes.");
+        }
+
+        if (group.Statistics.IsFlushStalled)
+        {
+            return Create(
+                "disk-stalled", "A disk does not respond.", "A flush (fsync) has been pending for more than 5 s.",
+                "Repair or reattach the volumes of the reporting nodes, which then continue without a restart.") with
+            { Impact = "The reporting nodes cannot store writes. Writes wait or fail if a quorum needs these nodes." };
+        }
+
+        if (status.State == GroupState.Diverged)
+        {
+            return Create(
+                "diverged", $"{name} has diverged.", "Committed entries were rolled back after a partition, and the state machine cannot be rebuilt.",
+                "Restart the reporting nodes. To prevent this, set Mosaik:Replicas.");
+        }
+
+        if (status.IsLeader && group.Statistics.CommitWait >= MaxCommitTime)
+        {
+            return Create(
+                "commit-stalled", $"{name} cannot commit writes.", "The leader has pending entries, and has committed none for more than 10 s.",
+                "Check the disks, the CPU and the bandwidth of the voters, and restart a voter that hangs.");
+        }
+
+        if (status.Core is not { IsSealed: true, CanVote: true } || group.Seal.IsHeld || !group.Options.AffectsReadiness)
+            return null;
+        return Create(
+            "migration-sealed", $"{name} is sealed by a migration.", "Another replica has declared a migration from this collection, which makes it read-only.",
+            "Finish the rollout or the rollback on all replicas, and start all voters.") with
+        { Level = FindingLevel.Degraded };
+
+        Finding Create(string code, string summary, string cause, string fix) =>
+            new(code, FindingLevel.Unhealthy, summary, cause, $"Writes to {name} wait or fail on the reporting nodes.", fix) { Group = group.GroupId };
+    }
+}

@@ -1,0 +1,42 @@
+using Mosaik.Diagnostics;
+using Mosaik.Monitoring.Protocol.Watching;
+using Mosaik.Primitives;
+
+namespace Mosaik.Monitoring.Protocol.Analysis;
+
+// Rules that merge the findings of the nodes' modules into the assessment.
+internal sealed partial class HealthAnalyzer
+{
+    /// <summary>Whether a finding describes an outcome that every failure of its group also causes.</summary>
+    private static bool IsSymptom(Finding finding) => finding.Code is "commit-stalled" or "jobs-stalled" or "jobs-hung";
+
+    private static bool IsRootCause(Finding finding) => finding.Level == FindingLevel.Unhealthy && !IsSymptom(finding);
+
+    private void AddReportedCauses() => AddReported(IsRootCause);
+
+    private void AddReportedOutcomes() => AddReported(finding => !IsRootCause(finding)
+        && !(IsSymptom(finding) && finding.Group is { } group && _problems.Exists(problem => problem.Subjects.Contains(((UniqueId)group, Level.Unhealthy)))));
+
+    private void AddReported(Func<Finding, bool> isIncluded)
+    {
+        var reports = _overview.Nodes.SelectMany(node => node.Findings.Where(isIncluded), static (node, finding) => (Node: node.Id, Finding: finding));
+        foreach (var similar in reports.ToLookup(static report => (report.Finding.Code, report.Finding.Summary)))
+        {
+            var (finding, nodes) = (similar.MaxBy(static report => report.Finding.Level).Finding, similar.Select(static report => report.Node).Distinct().ToList());
+            var level = finding.Level switch { FindingLevel.Notice => Level.Healthy, FindingLevel.Degraded => Level.Degraded, _ => Level.Unhealthy };
+            _problems.Add(new Problem(level, finding.Summary, Phrases.Join(finding.Cause, $"Reported by {NamesOf(nodes)}."), finding.Impact, finding.Fix)
+            {
+                Code = finding.Code,
+                Nodes = nodes,
+                Subjects = [.. similar.Select(static report => report.Finding.Group).OfType<GroupId>().Distinct().Select(group => ((UniqueId)group, level))],
+            });
+        }
+    }
+
+    /// <summary>
+    /// Whether a migration has stopped on every member of a group. These members are unready and halt the rollout, so more members will not
+    /// arrive.
+    /// </summary>
+    private bool IsHaltedByMigration(GroupView group) =>
+        group.Members.All(member => _nodes.GetValueOrDefault(member.Node)?.Findings.Any(static finding => finding.Code == "migration-stopped") == true);
+}

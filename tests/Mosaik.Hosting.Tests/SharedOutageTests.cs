@@ -1,0 +1,27 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+
+namespace Mosaik.Hosting.Tests;
+
+/// <summary>Readiness during an outage that affects all replicas alike.</summary>
+public sealed class SharedOutageTests : ClusterHosts
+{
+    [Theory, InlineData(true, HealthStatus.Degraded), InlineData(false, HealthStatus.Unhealthy)]
+    public async Task The_last_replica_of_a_cluster_stays_in_service_after_the_other_voter_has_left(bool isCluster, HealthStatus expected)
+    {
+        using var first = await StartReplicaAsync("DataDirectory=first");
+        using var second = await StartReplicaAsync("DataDirectory=second", "Peers=" + Hosts.AddressOf(first));
+        var network = Get<Network>(first);
+        await BusyMachine.UntilAsync(() => network.Groups.Drivers[0].Status.Current.HasSettled);
+        await Hosts.StopAsync(second);
+        await BusyMachine.UntilAsync(() => network.Groups.Drivers[0].Status.Current.Core.QuorumStatus.LacksQuorum && network.CheckReadiness().IsOutageShared);
+        Assert.Equal(expected, (await Hosts.CheckAsync(first, "ready")).Status);
+        await Hosts.StopAsync(first);
+
+        Task<IHost> StartReplicaAsync(params string[] settings) => StartAsync(
+            Environments.Production,
+            builder => (isCluster ? builder.AddMosaikCluster("shop") : builder.Services.AddMosaik("shop")).AddMap<int, int>("stock"),
+            ["Listen=127.0.0.1:0", "Replicas=2", .. isCluster ? ["Allow=OpenNetwork,NoPeers,TemporaryDirectory"] : (string[])[], .. settings]);
+    }
+}

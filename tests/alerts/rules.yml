@@ -1,0 +1,98 @@
+# eng/scenarios/alerts runs these tests. Each check lists all alerts that fire at that time.
+rule_files: [../../docs/alerts.yaml]
+tests:
+  - name: A lost quorum alerts once for all replicas, and an election does not alert
+    interval: 1m
+    input_series:
+      - series: mosaik_health_findings{network="n", instance="a", code="quorum-lost", level="unhealthy"}
+        values: 0 1 0 1 1 1 0
+      - series: mosaik_health_findings{network="n", instance="b", code="quorum-lost", level="unhealthy"}
+        values: 0 1 0 1 1 1 0
+    promql_expr_test:
+      - { expr: &firing 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 1m, exp_samples: [] }
+      - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="MosaikUnhealthy"}', value: 1 }] }
+      - { expr: *firing, eval_time: 6m, exp_samples: [] }
+
+  - name: Failing jobs alert, and a notice does not
+    interval: 1m
+    input_series:
+      - series: mosaik_health_findings{network="n", instance="a", code="jobs-failing", level="degraded"}
+        values: 1+0x20 0
+      - series: mosaik_health_findings{network="n", instance="a", code="renamed-type", level="notice"}
+        values: 1+0x21
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - { expr: *firing, eval_time: 2m, exp_samples: [{ labels: '{alertname="MosaikDegraded"}', value: 1 }] }
+      - { expr: *firing, eval_time: 20m, exp_samples: [{ labels: '{alertname="MosaikDegraded"}', value: 1 }] }
+      - { expr: *firing, eval_time: 21m, exp_samples: [] }
+
+  - name: A rolling update alerts only if it does not finish
+    interval: 1m
+    input_series:
+      - series: mosaik_health_findings{network="n", instance="a", code="voters-missing", level="degraded"}
+        values: 1+0x20
+    promql_expr_test:
+      - { expr: *firing, eval_time: 14m, exp_samples: [] }
+      - { expr: *firing, eval_time: 15m, exp_samples: [{ labels: '{alertname="MosaikDeploymentStuck"}', value: 1 }] }
+
+  - name: A replaced replica does not alert, but the loss of all replicas does
+    interval: 1m
+    input_series:
+      - series: mosaik_health_level{network="n", instance="a"}
+        values: 0 0 stale
+      - series: mosaik_health_level{network="n", instance="b"}
+        values: _ _ 0+0x8 stale
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - { expr: *firing, eval_time: 14m, exp_samples: [{ labels: '{alertname="MosaikAbsent"}', value: 1 }] }
+
+  - name: New dead letters alert, and old dead letters do not
+    interval: 1m
+    input_series:
+      - series: mosaik_jobs_backlog{network="n", state="dead"}
+        values: 3+0x5 4+0x20
+      - series: mosaik_jobs_backlog{network="n", state="waiting"}
+        values: 0+9x26
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m, exp_samples: [] }
+      - { expr: *firing, eval_time: 7m, exp_samples: [{ labels: '{alertname="MosaikDeadLetters"}', value: 1 }] }
+      - { expr: *firing, eval_time: 25m, exp_samples: [] }
+
+  - name: Unconfirmed cache writes alert only if they continue
+    interval: 1m
+    input_series:
+      - series: mosaik_collections_cache_unconfirmed{network="n"}
+        values: 0 1+0x10 2+1x15
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
+      - { expr: *firing, eval_time: 24m, exp_samples: [{ labels: '{alertname="MosaikCacheUnconfirmed"}', value: 1 }] }
+
+  - name: Refused writes alert, and a restart does not
+    interval: 1m
+    input_series:
+      - series: mosaik_quota_refusals{network="n"}
+        values: 5 5 0 0 1+0x20
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MosaikWritesRefused"}', value: 1 }] }
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+
+  - name: Rollbacks alert, and a restart does not
+    interval: 1m
+    input_series:
+      - series: mosaik_groups_raft_rollbacks{network="n"}
+        values: 5 5 0 0 1+0x20
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MosaikWritesRolledBack"}', value: 1 }] }
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+
+  - name: Dropped messages alert, and a restart does not
+    interval: 1m
+    input_series:
+      - series: mosaik_streams_producer_items_dropped{network="n"}
+        values: 5 5 0 0 1+0x20
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="MosaikMessagesDropped"}', value: 1 }] }
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
