@@ -23,6 +23,10 @@ internal sealed partial class JobDriver
             _session.NodeName = JobText.Shorten(Context.LocalName, JobLimits.NameLength - suffix.Length) + suffix;
     }
 
+    /// <summary>Whether this node has a worker in a consumer group whose handlers may run indefinitely.</summary>
+    public bool HasWorkerWithoutTimeout(string group) =>
+        Read(_ => _session.Workers.Cast<JobWorker>().Any(worker => worker.Offer.Group == group && worker.Options.Timeout is null));
+
     private static string[] GetDefaultGroupApplications(JobTableCore table) =>
     [
         .. table.Holders.Where(static holder => holder.OfferFor(WorkerOptions.DefaultGroup) is not null)

@@ -8,6 +8,7 @@ namespace Mosaik.Jobs.Driver;
 internal sealed partial class JobDriver
 {
     private static readonly TimeSpan DefaultDrainTimeout = TimeSpan.FromSeconds(2), ReadinessInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(1);
 
     public bool IsClosing => _isDisposing || IsClosed;
 
@@ -86,6 +87,19 @@ internal sealed partial class JobDriver
         var workers = LimitDraining(owner, DefaultDrainTimeout);
         await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()))
             .WaitAsync(StopTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>
+    /// Stops the workers that the application has left running when its node shuts down. The queue would otherwise keep assigning jobs to
+    /// this node until its lease expires. The wait is short, because the node needs most of its shutdown timeout to hand over its votes.
+    /// </summary>
+    public async Task StopRemainingWorkersAsync()
+    {
+        var workers = Group.IsOnline ? Read(_ => _session.Workers.Cast<JobWorker>().Where(static worker => !worker.IsStopping).ToArray()) : [];
+        foreach (var worker in workers)
+            Stop(worker, LeaveTimeout / 2);
+        await Task.WhenAll(workers.Select(static worker => worker.Stopped.WaitAsync().AsTask()))
+            .WaitAsync(LeaveTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     /// <summary>Shortens the time that a handle's stopping workers give their running jobs, and returns those workers.</summary>

@@ -17,5 +17,7 @@ internal sealed class QueueInstance(ServiceDefinition definition, ValueCodec? va
 
     public override ExportedState? Export() => Driver?.Read(static table => table.IsUnloaded ? null : QueueType.Export(table)); // Driver may not be set yet
 
+    public override Task BeforeLeavingAsync() => Driver.StopRemainingWorkersAsync();
+
     public override ValueTask CloseAsync() => Driver.DisposeAsync();
 }

@@ -100,7 +100,8 @@ internal sealed class StatusSource(
            where queue.Group.IsOnline
            from consumers in queue.GetStatistics().ConsumerGroups
            let isSecret = queue.Options.Secret is not null
-           from finding in JobOutcomes.Evaluate(isSecret ? $"{queue.Group.Id:S}" : queue.Name, isSecret ? consumers with { Name = "" } : consumers, hungJobTime)
+           let hungAfter = queue.HasWorkerWithoutTimeout(consumers.Name) ? hungJobTime : default(TimeSpan?)
+           from finding in JobOutcomes.Evaluate(isSecret ? $"{queue.Group.Id:S}" : queue.Name, isSecret ? consumers with { Name = "" } : consumers, hungAfter)
            select finding with { Group = queue.Group.Id },
     ];
 

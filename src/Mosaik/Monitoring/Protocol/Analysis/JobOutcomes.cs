@@ -21,8 +21,8 @@ internal static class JobOutcomes
     /// <summary>Returns the findings of one consumer group.</summary>
     /// <param name="queue">The name of the work queue that other nodes may see.</param>
     /// <param name="group">The statistics of the consumer group.</param>
-    /// <param name="hungAfter">How long a job may run. A sixth of this time applies while the backlog stands still.</param>
-    public static IEnumerable<Finding> Evaluate(string queue, ConsumerGroupStatistics group, TimeSpan hungAfter)
+    /// <param name="hungAfter">How long a job may run, or null for no limit. A sixth of this time applies while the backlog stands still.</param>
+    public static IEnumerable<Finding> Evaluate(string queue, ConsumerGroupStatistics group, TimeSpan? hungAfter)
     {
         var subject = Describe(queue, group);
         var standsStill = group.OldestAge >= MaxIdleWait && group.CompletedPerSecond == 0;
