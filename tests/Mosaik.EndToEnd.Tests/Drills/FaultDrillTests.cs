@@ -158,6 +158,23 @@ public sealed class FaultDrillTests
     }
 
     [Fact(Explicit = true)]
+    public async Task The_backup_store_is_unavailable()
+    {
+        await using var shop = new DrillCluster(1);
+        await shop.StartAllAsync();
+        var store = shop.GetVolume(0);
+        await File.WriteAllTextAsync(store, "A file blocks the path of the directory.");
+        await shop.StartAsync(1, $"Mosaik:Backup={new Uri(store).AbsoluteUri}");
+        await shop.SendAsync(1, "write");
+        await shop.DiagnoseAsync("backup-lag", "The backup is behind", "Check the store", () =>
+        {
+            File.Delete(store);
+            Directory.CreateDirectory(store);
+            return Task.CompletedTask;
+        });
+    }
+
+    [Fact(Explicit = true)]
     public async Task Volumes_are_missing()
     {
         await using var shop = new DrillCluster(3);
