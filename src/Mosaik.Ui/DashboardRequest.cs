@@ -61,7 +61,7 @@ internal sealed class DashboardRequest(HttpContext context, string? key)
     }
 
     /// <summary>Writes JSON. The node's time is included, so that ages and TTLs do not depend on the browser's clock.</summary>
-    public Task WriteAsync(JsonTree json) => WriteAsync("application/json", json.Add("now", Node.Collections.Context.TimeProvider.GetUtcNow()).ToString());
+    public Task WriteAsync(JsonTree json) => WriteAsync("application/json", json.Add("now", Node.TimeProvider.GetUtcNow()).ToString());
 
     public Task WriteAsync(string contentType, string body)
     {

@@ -65,7 +65,7 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
     private static Usage? NullIfUnlimited(Usage? usage) => usage is { HasLimit: true } ? usage : null;
 
     private static JsonTree TreeOf(Problem problem) => new JsonTree()
-        .Add("level", (int)problem.Level).Add("what", problem.Summary).Add("since", problem.Since)
+        .Add("level", (int)problem.Level).Add("code", problem.Code).Add("what", problem.Summary).Add("since", problem.Since)
         .Add("why", problem.Cause).Add("means", problem.Impact).Add("cure", problem.Fix);
 
     private static JsonTree TreeOf(EventView item) => new JsonTree()
