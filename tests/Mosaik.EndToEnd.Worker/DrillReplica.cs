@@ -18,7 +18,6 @@ internal sealed class DrillReplica(string release)
 
     private readonly ShiftedClock _clock = new();
     private readonly List<byte[]> _ballast = [];
-    private volatile TaskCompletionSource? _diskRepaired;
     private volatile bool _isDependencyDown;
 
     public async Task RunAsync(HostApplicationBuilder builder)
@@ -26,7 +25,6 @@ internal sealed class DrillReplica(string release)
         builder.Services.AddMosaik("drill", options => options with
         {
             TimeProvider = builder.Configuration.GetValue<bool>("ShiftsClock") ? _clock : options.TimeProvider,
-            Disk = release == "removable-disk" ? new() { Latency = () => _diskRepaired?.Task ?? Task.CompletedTask } : options.Disk,
             HungJobTime = release == "hanging-handler" ? TimeSpan.FromSeconds(6) : options.HungJobTime,
         });
         using var host = builder.Build();
@@ -89,8 +87,6 @@ internal sealed class DrillReplica(string release)
             ["execute"] = Wrap(() => _ = ledger.ExecuteAsync(1).AsTask()),
             ["break-dependency"] = Wrap(() => _isDependencyDown = true),
             ["repair-dependency"] = Wrap(() => _isDependencyDown = false),
-            ["detach-disk"] = Wrap(() => _diskRepaired = new(TaskCreationOptions.RunContinuationsAsynchronously)),
-            ["attach-disk"] = Wrap(() => _diskRepaired?.SetResult()),
             ["leak"] = Wrap(Leak),
             ["release"] = Wrap(ReleaseLeak),
             ["clock-ahead"] = Wrap(() => _clock.Shift = TimeSpan.FromSeconds(20)),

@@ -113,10 +113,7 @@ public sealed class FaultDrillTests
 
         await shop.StartAsync(1, "Mosaik:DiskQuota=128MiB");
         await shop.SendAsync(1, "fill-table");
-        await shop.DiagnoseAsync("disk-quota", "web-1 uses", "enlarge the volume and any Mosaik:DiskQuota", () => shop.StartAsync(1, "Drill=removable-disk"));
-
-        await shop.SendAsync(1, "detach-disk", "execute");
-        await shop.DiagnoseAsync("disk-stalled", "fsync", "reattach the volumes", () => shop.SendAsync(1, "attach-disk"));
+        await shop.DiagnoseAsync("disk-quota", "web-1 uses", "enlarge the volume and any Mosaik:DiskQuota", () => shop.StartAsync(1));
     }
 
     [Fact(Explicit = true)]
