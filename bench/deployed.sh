@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the benchmarks as an application is deployed: with ReadyToRun code and the runtime settings of the project templates (docs/speed.md).
+# Runs the benchmarks as an application is deployed: with ReadyToRun code and the runtime settings of the project templates (docs/operations/sizing.md).
 # The .NET clients of the compared systems get the same. The arguments are those of Mosaik.Bench; W1 and W2 are not supported.
 set -euo pipefail
 cd "$(dirname "$0")/.."

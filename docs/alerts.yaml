@@ -1,4 +1,4 @@
-# Prometheus alert rules for Mosaik. See observe.md#alerts.
+# Prometheus alert rules for Mosaik. See operations/monitoring.md#alerts.
 groups:
   - name: mosaik
     rules:

@@ -7,7 +7,7 @@ namespace Mosaik.Testing;
 
 /// <summary>
 /// Fails a unit test if a type's serialized layout has become incompatible with the layout that an earlier release recorded in a file
-/// (docs/data.md#testing-a-change-before-you-deploy-it).
+/// (docs/guides/serialization.md#testing-a-change-before-you-deploy-it).
 /// </summary>
 public static class LayoutAssert
 {

@@ -1,9 +1,9 @@
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>Checks that docs/reference.md lists every option with its default, and every exception.</summary>
+/// <summary>Checks that docs/reference/options.md lists every option with its default, and every exception.</summary>
 public sealed class ReferenceCompatibilityTests
 {
-    private static readonly string Page = Repository.PathOf("docs", "reference.md");
+    private static readonly string Page = Repository.PathOf("docs", "reference", "options.md");
 
     /// <summary><c>MOSAIK_RECORD_API=1</c> regenerates the page. Descriptions are not compared, so they may be outdated until then.</summary>
     [Fact]
@@ -13,7 +13,7 @@ public sealed class ReferenceCompatibilityTests
         Assert.True(lines.Count > 100, "the options are not found");
         if (Environment.GetEnvironmentVariable("MOSAIK_RECORD_API") == "1")
             File.WriteAllText(Page, string.Join('\n', lines) + "\n");
-        SourceText.AssertNone(Facts(lines).Except(Facts(File.ReadLines(Page))).Select(static fact => $"missing in docs/reference.md: {fact}"));
+        SourceText.AssertNone(Facts(lines).Except(Facts(File.ReadLines(Page))).Select(static fact => $"missing in docs/reference/options.md: {fact}"));
         SourceText.AssertNone(Facts(File.ReadLines(Page)).Except(Facts(lines)).Select(static fact => $"not in the code: {fact}"));
     }
 

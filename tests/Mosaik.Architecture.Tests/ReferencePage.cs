@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>Generates docs/reference.md from the code: every option with its default, and every exception.</summary>
+/// <summary>Generates docs/reference/options.md from the code: every option with its default, and every exception.</summary>
 internal static class ReferencePage
 {
     private const string Introduction = """

@@ -13,7 +13,7 @@ public sealed partial class SnippetTests
     [Fact]
     public async Task The_readme_program_runs_without_settings_and_under_the_Kubernetes_recipe()
     {
-        var recipe = (await File.ReadAllTextAsync(Repository.PathOf("docs", "containers.md"))).Split("## Kubernetes")[1].Split("```")[1];
+        var recipe = (await File.ReadAllTextAsync(Repository.PathOf("docs", "operations", "containers.md"))).Split("## Kubernetes")[1].Split("```")[1];
         using var program = new ReadmeProgram();
         Assert.True(CreateCompilation([Snippets(Repository.PathOf("README.md")).Last().Code]).Emit(ReadmeProgram.Assembly).Success);
 

@@ -2,10 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace Mosaik.Architecture.Tests;
 
-/// <summary>Checks that every symptom in docs/troubleshooting.md has a cause and a fix, and cites only log events that exist.</summary>
+/// <summary>Checks that every symptom in docs/reference/log-events.md has a cause and a fix, and cites only log events that exist.</summary>
 public sealed partial class TroubleshootingTests
 {
-    private const string Page = "docs/troubleshooting.md";
+    private const string Page = "docs/reference/log-events.md";
 
     [Fact]
     public void Every_symptom_has_a_cause_a_fix_and_existing_log_events()

@@ -6,7 +6,7 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 namespace Mosaik.Architecture.Tests;
 
 /// <summary>
-/// Pages, messages and comments use the field's standard terms (docs/glossary.md), so that a search for them finds
+/// Pages, messages and comments use the field's standard terms (docs/start/glossary.md), so that a search for them finds
 /// the answer. Code spans and text in quotation marks are exempt, because they cite API names and values.
 /// </summary>
 public sealed partial class WordingTests

@@ -9,7 +9,7 @@ using Mosaik.Testing;
 
 namespace Mosaik.Hosting.Tests;
 
-/// <summary>The recipes of docs/containers.md: three hosts with the variables that the page gives them, on a network in memory.</summary>
+/// <summary>The recipes of docs/operations/containers.md: three hosts with the variables that the page gives them, on a network in memory.</summary>
 public sealed partial class RecipeTests : IDisposable
 {
     private readonly DirectoryInfo _volumes = Directory.CreateTempSubdirectory();
@@ -25,7 +25,7 @@ public sealed partial class RecipeTests : IDisposable
     [InlineData("Compose"), InlineData("Kubernetes"), InlineData("systemd")]
     public async Task Replicas_find_each_other_and_keep_their_data_when_all_stop_and_get_another_key(string recipe)
     {
-        var text = File.ReadAllText(Repository.PathOf("docs", "containers.md")).Split($"## {recipe}")[1].Split("```")[1];
+        var text = File.ReadAllText(Repository.PathOf("docs", "operations", "containers.md")).Split($"## {recipe}")[1].Split("```")[1];
         Assert.Contains("Mosaik__Key", text, StringComparison.Ordinal);
         string[] settings = [.. Variable().Matches(text).Select(static match => $"{match.Groups["name"]}={match.Groups["value"]}")];
 

@@ -1,4 +1,4 @@
-// A replica of a web service that uses all integrations of docs/web, through the public API only. It prints "node ADDRESS", then "url URL"
+// A replica of a web service that uses all integrations of docs/integrations, through the public API only. It prints "node ADDRESS", then "url URL"
 // when it listens, and shuts down gracefully when stdin closes. Timeouts are long enough for a busy machine.
 using System.Net;
 using Microsoft.AspNetCore.DataProtection;

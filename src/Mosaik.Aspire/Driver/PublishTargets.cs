@@ -2,7 +2,7 @@ using Aspire.Hosting.ApplicationModel;
 
 namespace Mosaik.Aspire.Driver;
 
-/// <summary>Detects deployment targets that need extra setup for Mosaik or do not support it (docs/web/aspire.md#publishing).</summary>
+/// <summary>Detects deployment targets that need extra setup for Mosaik or do not support it (docs/integrations/aspire.md#publishing).</summary>
 /// <remarks>Targets are recognized by type name, so that this package does not have to reference the package of every target.</remarks>
 internal static class PublishTargets
 {

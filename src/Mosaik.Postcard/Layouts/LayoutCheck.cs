@@ -2,7 +2,7 @@ namespace Mosaik.Postcard.Layouts;
 
 /// <summary>
 /// Checks whether the schemas (layouts) of two application releases are compatible, and describes the first conflict. The rules are in
-/// docs/data.md#changing-a-type.
+/// docs/guides/serialization.md#changing-a-postcard-type.
 /// </summary>
 /// <remarks>The other layout is untrusted, so the traversal is iterative and its work is bounded.</remarks>
 /// <param name="own">This release's layout.</param>

@@ -1,7 +1,7 @@
 namespace Mosaik.Quic.Crypto;
 
 /// <summary>An in-place AEAD cipher for one key (RFC 5116), with a 12-byte nonce and a 16-byte tag.</summary>
-/// <remarks>AES-GCM uses CPU intrinsics if they are available. All other cases use the .NET cryptography classes (docs/aes-gcm.md).</remarks>
+/// <remarks>AES-GCM uses CPU intrinsics if they are available. All other cases use the .NET cryptography classes (docs/internals/aes-gcm.md).</remarks>
 internal abstract class Aead : IDisposable
 {
     /// <summary>Length of a nonce.</summary>

@@ -6,7 +6,7 @@ namespace Mosaik.Quic.Turns;
 /// loop, which sends all pending data. Running a turn inline is usually faster than waking another thread, but one turn per write would
 /// cost one system call per write. Isolated small writes are therefore sent inline, and all other writes are batched in a scheduled
 /// turn.</para> <para>A <em>pending reader</em> is an application read that has completed but whose continuation has not run yet. This
-/// class has no clock or threads of its own. See docs/architecture.md#send-scheduling.</para>
+/// class has no clock or threads of its own. See docs/internals/architecture.md#send-scheduling.</para>
 /// </remarks>
 internal sealed class SendSchedulingPolicy
 {

@@ -9,7 +9,7 @@ namespace Mosaik.Tickets.Tdx;
 
 /// <summary>
 /// A credential that contains an Intel TDX attestation quote. The quote's report data binds the quote to one node, network and time. See
-/// docs/tickets.md#intel-tdx.
+/// docs/operations/security.md.
 /// </summary>
 public sealed class TdxTicket
 {

@@ -5,7 +5,7 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Integrations.Tests.Conformance;
 
-/// <summary>The example of docs/architecture.md#adding-a-data-type. It passes the suite although no line of the library knows it.</summary>
+/// <summary>The example of docs/internals/architecture.md#adding-a-data-type. It passes the suite although no line of the library knows it.</summary>
 internal sealed class Counter(ServiceRegistry services, Counter.Instance instance) : IAsyncDisposable
 {
     private static readonly DataType Type = new("counter", "value") { Title = nameof(Counter), PartitionHazard = "count separately" };

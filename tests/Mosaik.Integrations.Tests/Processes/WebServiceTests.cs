@@ -4,7 +4,7 @@ using Mosaik.Hosting.Tests.Web;
 namespace Mosaik.Integrations.Tests.Processes;
 
 /// <summary>
-/// Runs all integrations of docs/web together in three processes, through failures and restarts. It is one scenario, because each process
+/// Runs all integrations of docs/integrations together in three processes, through failures and restarts. It is one scenario, because each process
 /// start takes seconds.
 /// </summary>
 [Slow]

@@ -173,14 +173,14 @@ internal sealed class OneMeter : IMeterFactory
     public void Dispose() => Meter.Dispose();
 }
 
-/// <summary>The table of metrics in <c>docs/observe.md</c>.</summary>
+/// <summary>The table of metrics in <c>docs/reference/metrics.md</c>.</summary>
 internal static class MetricTable
 {
     /// <summary>Returns the rows by metric name.</summary>
     public static SortedDictionary<string, (string Kind, string Labels)> Read()
     {
         var table = new SortedDictionary<string, (string, string)>(StringComparer.Ordinal);
-        foreach (var line in File.ReadLines(Repository.PathOf("docs", "observe.md")))
+        foreach (var line in File.ReadLines(Repository.PathOf("docs", "reference", "metrics.md")))
         {
             var cells = line.Split('|', StringSplitOptions.TrimEntries);
             if (cells.Length == 6 && cells[1].Split('.')[0] is "`mosaik" or "`messaging")

@@ -2,7 +2,7 @@ using Mosaik.Tests.Groups.Book;
 
 namespace Mosaik.Tests.Groups;
 
-/// <summary>Runs the example state machine of docs/groups.md.</summary>
+/// <summary>Runs the example state machine of docs/guides/groups.md.</summary>
 public sealed class BookCounterTests
 {
     [Fact]
@@ -26,7 +26,7 @@ public sealed class BookCounterTests
     {
         var source = File.ReadAllText(Repository.PathOf("tests", "Mosaik.Tests", "Groups", "BookCounter.cs"));
         var machine = source[source.IndexOf("[GenerateShape]", StringComparison.Ordinal)..];
-        Assert.Contains(machine, File.ReadAllText(Repository.PathOf("docs", "groups.md")), StringComparison.Ordinal);
+        Assert.Contains(machine, File.ReadAllText(Repository.PathOf("docs", "guides", "groups.md")), StringComparison.Ordinal);
         Assert.InRange(machine.Split('\n').Length, 20, 40);
     }
 }

@@ -6,7 +6,7 @@ namespace Mosaik.Tests.Groups;
 
 /// <summary>
 /// Adds a command to a state machine without losing its state: all members are upgraded before the command is first used
-/// (docs/groups.md#upgrading-a-machine-without-losing-its-state).
+/// (docs/guides/groups.md#upgrading-a-state-machine).
 /// </summary>
 public sealed partial class UpgradeTests : IDisposable
 {

@@ -36,7 +36,7 @@ internal static class ColdStartWorkloads
     };
 
     private static Workload F2() => new(
-        "F2", "CPU time of a node whose maps are idle, with the settings of docs/speed.md and without", "time",
+        "F2", "CPU time of a node whose maps are idle, with the settings of docs/operations/sizing.md and without", "time",
         ["nodes=4,maps=1", "nodes=2,maps=200"], 2, [Placement.Free])
     {
         Ours = static variant => Idle("mosaik", variant, spins: false),

@@ -25,7 +25,7 @@ internal sealed class SnapshotPauseSide(int entries) : IWorkloadSide
 
     public ValueTask StartAsync(RunPlan plan)
     {
-        GCSettings.LatencyMode = GCLatencyMode.SustainedLowLatency; // as docs/speed.md recommends for large states
+        GCSettings.LatencyMode = GCLatencyMode.SustainedLowLatency; // as docs/operations/sizing.md recommends for large states
         return ValueTask.CompletedTask;
     }
 

@@ -7,7 +7,7 @@ using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver.Presets;
 
-/// <summary>Applies the rules of <c>AddMosaikCluster</c> that hold in every environment (docs/hosting.md#safe-defaults).</summary>
+/// <summary>Applies the rules of <c>AddMosaikCluster</c> that hold in every environment (docs/guides/hosting.md#safe-defaults).</summary>
 internal static class ClusterPreset
 {
     /// <summary>Checks the options, and returns them with the policy for the node's groups.</summary>

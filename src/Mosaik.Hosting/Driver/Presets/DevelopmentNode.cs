@@ -10,7 +10,7 @@ using Mosaik.Monitoring.Driver;
 
 namespace Mosaik.Hosting.Driver.Presets;
 
-/// <summary>Supplies the settings that <c>AddMosaikCluster</c> does not require in the Development environment (docs/hosting.md#development).</summary>
+/// <summary>Supplies the settings that <c>AddMosaikCluster</c> does not require in the Development environment (docs/guides/hosting.md#development).</summary>
 internal sealed partial class DevelopmentNode(IServiceProvider provider, string network) : IDisposable
 {
     private static readonly TimeSpan LoadTimeout = TimeSpan.FromSeconds(30), LoadPollInterval = TimeSpan.FromMilliseconds(10);

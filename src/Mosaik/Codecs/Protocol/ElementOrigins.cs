@@ -2,7 +2,7 @@ namespace Mosaik.Codecs.Protocol;
 
 /// <summary>
 /// Matches each element of an updated JSON array to the stored element that it was derived from (its origin). This lets an update preserve
-/// unknown properties, which another version of the application has written (docs/codecs.md#two-releases-in-one-collection).
+/// unknown properties, which another version of the application has written (docs/guides/serialization.md#two-releases-in-one-collection).
 /// </summary>
 internal sealed class ElementOrigins(JsonView[] stored, JsonView[] updated)
 {

@@ -9,7 +9,7 @@ using Mosaik.Postcard;
 namespace Mosaik.Primitives;
 
 /// <summary>
-/// Detects data loss in serialization by comparing a value with its deserialized copy (docs/codecs.md#what-is-preserved). A "contract" is a
+/// Detects data loss in serialization by comparing a value with its deserialized copy (docs/guides/serialization.md#what-is-preserved). A "contract" is a
 /// type's System.Text.Json metadata. It is null for other serializers.
 /// </summary>
 internal sealed class RoundTrip

@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Services.Protocol;
 
-/// <summary>Describes a replicated data type to the node and the CLI (docs/architecture.md#adding-a-data-type).</summary>
+/// <summary>Describes a replicated data type to the node and the CLI (docs/internals/architecture.md#adding-a-data-type).</summary>
 /// <param name="Name">The type's name, as used in peer announcements, data directories and metrics.</param>
 /// <param name="Roles">
 /// A label for each type argument, such as "key" and "value". The labels appear in serialization schemas and exports.

@@ -20,7 +20,7 @@ internal sealed class CausalModel
 
     public IEnumerable<ulong> Keys => _writes.Keys;
 
-    /// <summary>The rule of docs/merging.md for two sides that have exchanged nothing since the fork point.</summary>
+    /// <summary>The rule of docs/protocol/merging.md for two sides that have exchanged nothing since the fork point.</summary>
     /// <param name="atFork">The value at the fork point.</param>
     /// <param name="losing">The values that the key has had on the losing side, the last one first.</param>
     /// <param name="winning">The value on the winning side.</param>

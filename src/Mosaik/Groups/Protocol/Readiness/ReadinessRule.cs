@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Readiness;
 
-/// <summary>Decides how a group affects its node's readiness check (docs/hosting.md#health).</summary>
+/// <summary>Decides how a group affects its node's readiness check (docs/guides/hosting.md#health).</summary>
 /// <remarks>
 /// A rolling update replaces the next replica as soon as this replica is ready. For an existing group, the node therefore stays unready
 /// until it has caught up and, if needed, has become a voter. A new group that can bootstrap only after more replicas are updated must not

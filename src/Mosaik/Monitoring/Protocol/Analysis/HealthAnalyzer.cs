@@ -4,7 +4,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Monitoring.Protocol.Analysis;
 
 /// <summary>
-/// Finds the problems in a network, each with its cause, impact and fix (docs/observe.md#findings). Rules for root causes run before rules
+/// Finds the problems in a network, each with its cause, impact and fix (docs/operations/monitoring.md#findings). Rules for root causes run before rules
 /// for symptoms, and each rule skips the nodes and groups that an earlier rule has explained. For example, a crashed node is reported once,
 /// without an additional problem for each group that has lost a voter.
 /// </summary>
