@@ -40,8 +40,7 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
         _group = network.Groups.Join(
             GroupKey.FromName(name),
             static () => new MembershipMachine(), // a factory lets a client start over if the silos bootstrap a new table
-            group with { Name = "orleans", RepeatableCalls = true, MaxCommandBytes = MaxCommandBytes });
-        _group.ExcludeFromRollback();
+            group with { Name = "orleans", RepeatableCalls = true, MaxCommandBytes = MaxCommandBytes, DescribesProcesses = true });
     }
 
     public string ClusterId { get; }

@@ -1,5 +1,4 @@
 using Mosaik.Groups;
-using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 
@@ -21,8 +20,7 @@ internal enum MembershipReply
 /// <param name="capacity">The maximum number of rows. In a full table, a new silo evicts the silo that has been dead the longest.</param>
 [WireName("mosaik::orleans_members")]
 internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacity)
-    : IStateMachine<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply>, ISnapshotable, IResettable, IFeatureLevels<MembershipCommand>,
-    IKeepAlives<MembershipCommand>
+    : IStateMachine<MembershipCommand, MembershipQuery, MembershipSnapshot, MembershipReply>, ISnapshotable, IResettable, IFeatureLevels<MembershipCommand>
 {
     public const int Capacity = 10_000;
 
@@ -59,8 +57,6 @@ internal sealed class MembershipMachine(int capacity = MembershipMachine.Capacit
 
         return MembershipReply.Done;
     }
-
-    public bool IsKeepAlive(MembershipCommand command) => command is MembershipCommand.Alive or MembershipCommand.Sweep;
 
     public void Reset()
     {

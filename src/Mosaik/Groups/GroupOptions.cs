@@ -161,6 +161,12 @@ public sealed record GroupOptions : ReplicationOptions
     internal bool IsHosted { get; init; }
 
     /// <summary>
+    /// Whether the state only lists running processes. Such a group is not backed up, because a restored cluster would wait for processes
+    /// that are gone, and a copy for staging would contact the processes of production.
+    /// </summary>
+    internal bool DescribesProcesses { get; init; }
+
+    /// <summary>
     /// Whether the group key alone identifies the group, as it does for the built-in data types. If so, a group with the same key but
     /// different ticket validators is reported as a configuration conflict instead of being treated as an unrelated group.
     /// </summary>

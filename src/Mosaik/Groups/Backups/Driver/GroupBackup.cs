@@ -69,6 +69,7 @@ internal sealed class GroupBackup : IAsyncDisposable
     /// <summary>Returns a clause that says why a group is never backed up, or null if it is.</summary>
     public static string? FindExclusion(GroupContext context) =>
         !context.RequiresQuorum ? "it has no quorum (Safety.Available)"
+        : context.Options.DescribesProcesses ? "it only lists running processes, and needs no backup"
         : context.Options.IsStored == false && context.Node.Data is not null ? "its option IsStored is false"
         : null;
 
