@@ -42,17 +42,14 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The safety mode of groups and collections whose options do not specify one.</summary>
     public Safety DefaultSafety { get; init; } = Safety.Available;
 
-    /// <inheritdoc cref="NetworkOptions.Zone"/>
-    public string? Zone { get; init; }
+    /// <summary>The zone and the name that this node tells the other members of its groups. Each is null if it is unknown or not shared.</summary>
+    public (string? Zone, string? Name) Profile { get; init; }
 
     /// <inheritdoc cref="NetworkOptions.ClusterId"/>
     public Guid? ClusterId { get; init; }
 
     /// <summary>Tracks and enforces the node's cluster id. Set before a group can be joined.</summary>
     public ClusterDriver Cluster { get; set; } = null!; // see the summary
-
-    /// <inheritdoc cref="Protocol.Raft.RaftSettings.Name"/>
-    public string? SharedName { get; init; }
 
     /// <summary>How long a leaving voter waits for a standby member to replace it.</summary>
     public TimeSpan VoteHandoverTime { get; init; }

@@ -108,7 +108,7 @@ internal sealed class StatusSource(
     /// <summary>Returns the node-level configuration. The per-group configuration is not included.</summary>
     public NodeConfiguration ReadConfiguration() => new()
     {
-        Zone = groups.Context.Zone ?? "",
+        Zone = groups.Context.Profile.Zone ?? "",
         Seeds = seeds,
         Faults = _node.Faults.Current,
         Suspended = [.. groups.Drivers.Select(SuspensionOf).OfType<SuspendedGroup>().OrderBy(static group => group.Id)],

@@ -98,7 +98,7 @@ internal sealed class LayoutGuard
             : Record;
 
     /// <summary>Returns why this release would misread a backup with the given layout, or null if the layout is compatible or unknown.</summary>
-    public string? FindBackupConflict(string? layout) => layout is [_, ..] && LayoutRecord.Parse(layout) is { } stored && Record.Layout.FindConflict(stored) is { } conflict
+    public string? FindBackupConflict(string? layout) => layout is [_, ..] && LayoutRecord.Parse(layout) is { } backedUp && Record.Layout.FindConflict(backedUp) is { } conflict
         ? Suspension("its backup was written by a release", conflict).Cause
         : null;
 
