@@ -16,6 +16,7 @@ internal sealed class S3BackupStore : BackupStore
 
     // The first request creates the client, because the SDK reads files and may query the host's metadata to find its settings.
     private readonly Lazy<AmazonS3Client> _client;
+    private volatile bool _hasCheckedBucket;
 
     public S3BackupStore(Uri url)
     {
@@ -27,6 +28,7 @@ internal sealed class S3BackupStore : BackupStore
 
     public override async Task<bool> TryCreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken)
     {
+        await RequireBucketAsync(cancellationToken).ConfigureAwait(false);
         using var stream = ObjectContent.OpenStream(content);
         var request = new PutObjectRequest { BucketName = _bucket, Key = _url.Prefix + name, InputStream = stream, IfNoneMatch = "*", UseChunkEncoding = false };
         try
@@ -50,14 +52,14 @@ internal sealed class S3BackupStore : BackupStore
         }
         catch (AmazonS3Exception error) when (error.ErrorCode == "NoSuchKey")
         {
-            // Some compatible services report a missing bucket as a missing key. A listing fails in that case.
-            await _client.Value.ListObjectsV2Async(new() { BucketName = _bucket, Prefix = _url.Prefix + name, MaxKeys = 1 }, cancellationToken).ConfigureAwait(false);
+            await RequireBucketAsync(cancellationToken).ConfigureAwait(false);
             return null;
         }
     }
 
     public override async IAsyncEnumerable<StoredObject> ListAsync(string prefix, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
+        await RequireBucketAsync(cancellationToken).ConfigureAwait(false);
         var request = new ListObjectsV2Request { BucketName = _bucket, Prefix = _url.Prefix + prefix };
         await foreach (var item in _client.Value.Paginators.ListObjectsV2(request).S3Objects.WithCancellation(cancellationToken).ConfigureAwait(false))
         {
@@ -74,6 +76,23 @@ internal sealed class S3BackupStore : BackupStore
     {
         if (_client.IsValueCreated)
             _client.Value.Dispose();
+    }
+
+    /// <summary>Throws if the bucket is missing. Some compatible services would otherwise create a mistyped bucket on the first write.</summary>
+    private async Task RequireBucketAsync(CancellationToken cancellationToken)
+    {
+        if (_hasCheckedBucket)
+            return;
+        try
+        {
+            await _client.Value.HeadBucketAsync(new HeadBucketRequest { BucketName = _bucket }, cancellationToken).ConfigureAwait(false);
+        }
+        catch (AmazonS3Exception error) when (error.StatusCode == HttpStatusCode.Forbidden)
+        {
+            // A policy that is limited to one path forbids this request. Wrong credentials also fail every other request.
+        }
+
+        _hasCheckedBucket = true;
     }
 
     private AmazonS3Client CreateClient()
