@@ -13,6 +13,9 @@ namespace Mosaik.EntityFrameworkCore.Driver;
 /// <summary>Reads and deletes the rows of an outbox through the application's context, with a new service scope for each call.</summary>
 internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType, GroupsContext node) : IOutboxStore
 {
+    // The last hyphen of a cluster id and the 12 random digits after that hyphen.
+    private const int ClusterSuffixLength = 13;
+
     // The connection string keywords that select a database. Other keywords, such as the password, may differ between connections.
     private static readonly string[] LocationKeywords = ["Host", "Server", "Port", "Data Source", "DataSource", "Filename", "Database", "Initial Catalog", "Search Path"];
 
@@ -26,8 +29,25 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
 
     public TimeSpan PollInterval => TimeSpan.FromSeconds(5);
 
-    // The address includes the network, so that two networks with one database do not take each other's jobs.
-    public string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId.Derive((UniqueId)node.NetworkId));
+    /// <summary>
+    /// Returns the address for new rows. The address includes the cluster, so that a developer's node that connects to the production
+    /// database does not take the production jobs.
+    /// </summary>
+    public string GetAddress(JobDriver queue) => FormatAddress(queue, node.Cluster.GetOwnIds() is [var oldest, ..] ? oldest : node.ClusterId);
+
+    // A cluster can have several ids, and a node that has never reached its cluster writes rows without an id.
+    public bool IsAddressedTo(string address, JobDriver queue) =>
+        address == FormatAddress(queue, null) || node.Cluster.GetOwnIds().Any(cluster => address == FormatAddress(queue, cluster));
+
+    public string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues) =>
+        queues.FirstOrDefault(queue => address.StartsWith(FormatAddress(queue, null), StringComparison.Ordinal)) switch
+        {
+            null => "This node has not opened the queue with the network name, format and secret that the jobs were written for. "
+                + "If that queue is gone, delete its rows from MosaikOutbox.",
+            { Group.IsOnline: false } => "The queue is offline.",
+            var queue => "Another cluster with this network name has written the jobs. If that cluster is gone, delete its rows from MosaikOutbox, "
+                + $"or set their column Queue to '{GetAddress(queue)}' to run the jobs here.",
+        };
 
     /// <summary>Whether a context is connected to the database that this store reads.</summary>
     public bool HasDatabase(DbContext context)
@@ -102,6 +122,9 @@ internal sealed class SqlOutboxStore(IServiceProvider provider, Type contextType
         var values = LocationKeywords.Where(settings.ContainsKey).Select(keyword => (string)settings[keyword]).Order(StringComparer.Ordinal);
         return string.Join(';', values.Append(GetRows(context).EntityType.GetSchemaQualifiedTableName()));
     }
+
+    private string FormatAddress(JobDriver queue, Guid? cluster) =>
+        OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId.Derive((UniqueId)node.NetworkId)) + cluster?.ToString()[^ClusterSuffixLength..];
 
     private async Task<OutboxCursor> AddCursorAsync(DbContext db, string queue, CancellationToken cancellationToken)
     {

@@ -1,5 +1,5 @@
+using System.Collections.Concurrent;
 using Mosaik.Jobs.Driver;
-using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Primitives;
 
@@ -30,20 +30,23 @@ public sealed partial class WorkQueue<T>
         // On a development node, a crash usually means that the developer has stopped debugging.
         if (Driver.Context.Policy.IsSoleNode && options.MaxCrashes == new WorkerOptions().MaxCrashes)
             options = options with { MaxCrashes = int.MaxValue };
+        ConcurrentDictionary<string, bool> skippedTypes = new(StringComparer.Ordinal);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closing.Token);
-        await OpenDriver.ProcessAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler) { Owner = this }, stop.Token).ConfigureAwait(false);
+        await OpenDriver.ProcessAsync(new JobWorker(options, Prepare, Driver.Context.Scheduler) { Owner = this, Services = _services }, stop.Token).ConfigureAwait(false);
 
         PreparedHandler Prepare(JobExecution execution)
         {
             var job = new Job<T>(execution, _values.Decode(new JobBody(execution.Job.Body).Payload, execution.Job.Number));
             if (findRoute(job.Value) is { } route)
-                return new(route.Policy, OutboxOrigin.WrapHandler(_services, execution.Job.Body, token => route.RunAsync(job, token)));
+                return new(route.Policy, token => route.RunAsync(job, token));
 
             // A group also holds the jobs from before its subscription. A job that another release of the group subscribes to must stay.
             var type = JobTypeNames<T>.Get(job.Value?.GetType() ?? typeof(T));
-            return Driver.Read(table => table.FindGroup(options.ConsumerGroup)?.Policy.Subscription.Includes(type)) == false
-                ? new(options, static _ => Task.CompletedTask)
-                : throw new InvalidOperationException($"The consumer group \"{options.ConsumerGroup}\" has no handler for the type {type} in this release. Add it with AddHandler.");
+            if (Driver.Read(table => table.FindGroup(options.ConsumerGroup)?.Policy.Subscription.Includes(type)) != false)
+                throw new InvalidOperationException($"The consumer group \"{options.ConsumerGroup}\" has no handler for the type {type} in this release. Add it with AddHandler.");
+            if (skippedTypes.TryAdd(type, true))
+                JobsLog.TypeSkipped(Driver.Logger, Name, options.ConsumerGroup, type);
+            return new(options, static _ => Task.CompletedTask);
         }
     }
 }

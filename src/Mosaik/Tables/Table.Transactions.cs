@@ -109,6 +109,22 @@ public sealed partial class Table<TKey, TValue>
         return result!; // the last attempt has set it
     }
 
+    /// <summary>Deletes the jobs that this table's transactions have committed for a work queue that the application no longer opens.</summary>
+    /// <param name="queueAddress">The queue as the status finding <c>outbox-stuck</c> names it, such as <c>mails@0123456789abcdef</c>.</param>
+    /// <param name="cancellationToken">Cancels the call. Some of the jobs may have been deleted.</param>
+    /// <returns>Whether the outbox had jobs for the queue.</returns>
+    /// <exception cref="ArgumentException">The argument is only the name of a queue.</exception>
+    /// <exception cref="InvalidOperationException">The queue is open on this node.</exception>
+    public async ValueTask<bool> DiscardOutboxJobsAsync(string queueAddress, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(queueAddress);
+        if (!queueAddress.Contains('@', StringComparison.Ordinal))
+            throw new ArgumentException("Several queues can have one name. Pass the address NAME@ID from the status finding outbox-stuck.", nameof(queueAddress));
+        ThrowIfDisposed();
+        await Instance.Barrier.WaitAsync(_timeout, cancellationToken).ConfigureAwait(false);
+        return await _driver.Outbox.DiscardAsync(queueAddress, cancellationToken).ConfigureAwait(false);
+    }
+
     /// <summary>
     /// Runs the function once. An exception is captured instead of thrown, because stale data may have caused it. The caller rethrows it
     /// after the reads have been validated.

@@ -77,6 +77,50 @@ public sealed class SqlOutboxTests : IDisposable
     });
 
     [Fact]
+    public void Another_cluster_with_the_same_name_forwards_only_its_own_jobs() => Run(async db =>
+    {
+        await _mails.DisposeAsync();
+        await SaveAsync(db, 1);
+        _world.Crash(_node);
+        await RunClusterAsync(async other =>
+        {
+            await SaveAsync(other, 2);
+            await WaitAsync(40);
+            Assert.Equal([2], _handled);
+
+            // The finding quotes the address with which an operator hands the jobs to this cluster.
+            other.Database.ExecuteSql($"update MosaikOutbox set Queue = {Assert.Single(GetFindings()).Split('\'')[1]}");
+            await WaitAsync(10);
+            Assert.Equal([2, 1], _handled);
+            Assert.Empty(GetFindings());
+        });
+    });
+
+    [Fact]
+    public void A_cluster_that_is_restored_from_its_backup_forwards_the_waiting_jobs() => _world.Run(async () =>
+    {
+        var options = new NetworkOptions { Replicas = 1, Backup = new Uri(GetPath("backups")).AbsoluteUri };
+        await RunClusterAsync(async db =>
+        {
+            // The queue accepts the first job, but its row is not deleted before the crash.
+            _onStep = static step => step == Step.Enqueued ? throw new IOException() : Task.CompletedTask;
+            await SaveAsync(db, 1);
+            await SaveAsync(db, 2);
+            await WaitAsync(10);
+            _world.Crash(_node);
+        }, options);
+        Assert.Equal([1], _handled);
+        _onStep = static _ => Task.CompletedTask;
+        await RunClusterAsync(async db =>
+        {
+            await SaveAsync(db, 3);
+            Assert.Empty(db.Set<Dictionary<string, object>>("MosaikOutbox"));
+            await WaitAsync(30); // the restored queue may assign a job to the crashed worker until its lease expires
+        }, options with { RestoreFrom = options.Backup });
+        Assert.Equal([1, 2, 3], _handled.Order());
+    }, TimeSpan.FromMinutes(10));
+
+    [Fact]
     public void A_damaged_row_and_a_missing_table_are_reported() => Run(async db =>
     {
         db.Database.BeginTransaction();
@@ -114,9 +158,11 @@ public sealed class SqlOutboxTests : IDisposable
         Assert.Contains("AddMosaikOutbox()", (await Assert.ThrowsAsync<InvalidOperationException>(() => host.StartAsync())).Message, StringComparison.Ordinal);
     }
 
-    private void Run(Func<ShopContext, Task> test) => _world.Run(async () =>
+    private void Run(Func<ShopContext, Task> test) => _world.Run(() => RunClusterAsync(test), TimeSpan.FromMinutes(10));
+
+    private async Task RunClusterAsync(Func<ShopContext, Task> test, NetworkOptions? settings = null)
     {
-        _node = await _world.StartAsync("shop", new() { Replicas = 1 });
+        _node = await _world.StartAsync("shop", settings ?? new() { Replicas = 1 });
         _mails = _node.Jobs.WorkQueue<int>("mails");
         _ = _mails.ProcessAsync(HandleAsync, new() { Concurrency = 1 });
         await _mails.When.Online();
@@ -134,7 +180,7 @@ public sealed class SqlOutboxTests : IDisposable
         await ((IHostedLifecycleService)outbox.ImplementationFactory!(provider)).StartedAsync(default); // AddOutbox registers a factory
         await WaitAsync(0.1);
         await test(db);
-    }, TimeSpan.FromMinutes(10));
+    }
 
     private Task HandleAsync(Job<int> job, CancellationToken stop)
     {

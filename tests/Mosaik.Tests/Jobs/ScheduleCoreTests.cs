@@ -51,6 +51,40 @@ public sealed class ScheduleCoreTests
         Assert.Equal(2, cluster.Nodes.Values.Sum(static node => node.Overridden));
     }
 
+    [Fact]
+    public void A_schedule_that_only_one_replica_declares_survives_a_deployment()
+    {
+        var cluster = new Cluster(1);
+        cluster.Start([30]);
+        var other = cluster.Start([]);
+        cluster.Pass(60);
+        Assert.Equal(1, cluster.Nodes[other].Overridden);
+        cluster.Pass(3600);
+        cluster.Nodes.Clear();
+        other = cluster.Start([]);
+        cluster.Pass(360);
+        Assert.Equal(1, cluster.Nodes[other].Overdue);
+        cluster.Start([30]);
+        cluster.Pass(20);
+
+        Assert.Equal(Enumerable.Range(0, 62).Select(static minute => (minute * 60) + 30), cluster.GetRuns().Select(static run => run.Scheduled));
+    }
+
+    [Fact]
+    public void Only_a_changed_schedule_needs_level_2_when_the_records_of_level_1_are_exhausted()
+    {
+        var cluster = new Cluster(1);
+        var id = cluster.Start([5, 15]);
+        cluster.Pass(10);
+        for (var i = 0; i < 960; i++)
+            cluster.Apply(operation: new(Verb.AddSchedule, $"{i}", 0, ""));
+        cluster.Pass(10);
+        Assert.Equal((2, 1), (cluster.GetRuns().Count, cluster.Table.Level));
+        cluster.Start([25], id);
+        cluster.Pass(10);
+        Assert.Equal((3, 2), (cluster.GetRuns().Count, cluster.Table.Level));
+    }
+
     [Theory]
     [InlineData(MissedRuns.RunOnce, "60 240"), InlineData(MissedRuns.Skip, "180 240"), InlineData(MissedRuns.RunAll, "60 120 180 240")]
     public void A_changed_schedule_applies_its_policy_to_an_outage_while_another_application_runs(MissedRuns policy, string expected)

@@ -92,6 +92,62 @@ public sealed class TableOutboxTests : IDisposable
     });
 
     [Fact]
+    public void The_jobs_for_an_abandoned_queue_can_be_discarded() => Run(async (node, orders) =>
+    {
+        var (mails, other) = (node.Jobs.WorkQueue<string>("mails"), node.Jobs.WorkQueue<string>("other"));
+        await mails.DisposeAsync();
+        await other.DisposeAsync();
+        await orders.TransactAsync(t => Enumerable.Range(0, 300).ToList().ForEach(_ => t.Enqueue(mails, "discarded")));
+        await WaitAsync(40);
+        var address = node.Local.Findings.Read().Single(static finding => finding.Code == "outbox-stuck").Summary.Split(' ')[^1].TrimEnd('.');
+        await orders.TransactAsync(t => t.Enqueue(other, "kept"));
+        await Assert.ThrowsAsync<ArgumentException>(async () => await orders.DiscardOutboxJobsAsync("mails"));
+        Assert.True(await orders.DiscardOutboxJobsAsync(address));
+        Assert.False(await orders.DiscardOutboxJobsAsync(address));
+
+        (mails, other) = (Process(node.Jobs.WorkQueue<string>("mails")), Process(node.Jobs.WorkQueue<string>("other")));
+        await Assert.ThrowsAsync<InvalidOperationException>(async () => await orders.DiscardOutboxJobsAsync(address));
+        await orders.TransactAsync(t => t.Enqueue(mails, "new"));
+        await WaitAsync(40);
+        Assert.Equal(["kept", "new"], _handled.Order(StringComparer.Ordinal));
+        Assert.Empty(GetCauses(node));
+    });
+
+    [Fact]
+    public void Waiting_for_an_unavailable_table_uses_up_no_attempt() => Run(async (voter, orders) =>
+    {
+        await orders.When.Online();
+        var node = await _world.StartAsync("shop", new() { Replicas = 1 });
+        var replica = node.Collections.Table<int, int>("orders", new() { Role = GroupRole.Learner, AffectsReadiness = false });
+        var mails = Process(node.Jobs.WorkQueue<string>("mails"), new() { MaxAttempts = 1, Timeout = TimeSpan.FromSeconds(2), DiscardsFailedJobs = true });
+        await mails.When.Online();
+        await replica.TransactAsync(t => t.Enqueue(mails, "kept", new() { Delay = TimeSpan.FromSeconds(5) }));
+        await WaitAsync(2);
+        _world.Isolate(voter);
+        await WaitAsync(15);
+        Assert.Equal(1, mails.GetStatistics().ConsumerGroups.Single().Running);
+        _world.Heal();
+        await WaitAsync(60);
+        Assert.Equal(["kept"], _handled);
+    });
+
+    [Theory]
+    [InlineData(false, "handled forwarded stored late new"), InlineData(true, "handled forwarded stored new")]
+    public void A_cluster_that_is_restored_from_its_backup_delivers_each_committed_job_once(bool hasTime, string expected)
+    {
+        var folder = Directory.CreateTempSubdirectory("mosaik-outbox-");
+        try
+        {
+            _world.Run(() => CrashAndRestoreAsync(new Uri(folder.FullName).AbsoluteUri, hasTime), TimeSpan.FromMinutes(5));
+            Assert.Equal(expected, string.Join(' ', _handled));
+        }
+        finally
+        {
+            folder.Delete(recursive: true);
+        }
+    }
+
+    [Fact]
     public void The_stored_formats_keep_their_meaning()
     {
         var table = new TableCore(TableLimits.Default);
@@ -117,13 +173,39 @@ public sealed class TableOutboxTests : IDisposable
         await test(node, node.Collections.Table<int, int>("orders"));
     }, TimeSpan.FromMinutes(5));
 
-    private WorkQueue<string> Process(WorkQueue<string> queue)
+    private async Task CrashAndRestoreAsync(string url, bool hasTime)
+    {
+        var node = await _world.StartAsync("shop", new() { Replicas = 1, Backup = url });
+        var (orders, mails) = (node.Collections.Table<int, int>("orders"), Process(node.Jobs.WorkQueue<string>("mails")));
+        await CommitAsync("handled");
+        await mails.PauseAsync();
+        await CommitAsync("forwarded");
+        await mails.DisposeAsync();
+        await CommitAsync("stored");
+        var source = hasTime ? $"{url}@{_world.Time.GetUtcNow().AddSeconds(-5).UtcDateTime:s}Z" : url;
+        await CommitAsync("late");
+        _world.Crash(node);
+
+        node = await _world.StartAsync("shop", new() { Replicas = 1, Backup = url, RestoreFrom = source });
+        (orders, mails) = (node.Collections.Table<int, int>("orders"), Process(node.Jobs.WorkQueue<string>("mails")));
+        await mails.When.Online();
+        await mails.ResumeAsync();
+        await CommitAsync("new");
+
+        async Task CommitAsync(string job)
+        {
+            await orders.TransactAsync(t => t.Enqueue(mails, job));
+            await WaitAsync(10);
+        }
+    }
+
+    private WorkQueue<string> Process(WorkQueue<string> queue, WorkerOptions? options = null)
     {
         _ = queue.ProcessAsync((job, _) =>
         {
             _handled.Add(job.Value);
             return Task.CompletedTask;
-        }, new() { Concurrency = 1 });
+        }, options ?? new() { Concurrency = 1 });
         return queue;
     }
 

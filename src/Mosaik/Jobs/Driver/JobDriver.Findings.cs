@@ -64,8 +64,8 @@ internal sealed partial class JobDriver
         if (overridden > 0)
         {
             yield return new(
-                "schedule-conflict", FindingLevel.Notice, $"Replicas define a schedule of {queue} differently.", $"Overridden declarations on this node: {overridden}.",
-                "Only the stored definition runs.", "Finish the rollout, or give all replicas the same expression, time zone and policies.");
+                "schedule-conflict", FindingLevel.Notice, $"Replicas define a schedule of {queue} differently.", $"Schedules that this node omits or declares differently: {overridden}.",
+                "Only the stored definition runs.", "Finish the rollout, or give all replicas the same schedules, expressions, time zones and policies.");
         }
     }
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Mosaik.Groups;
+using Mosaik.Jobs.Driver.Outbox;
 using Mosaik.Jobs.Protocol;
 using Mosaik.Waiting;
 
@@ -88,6 +89,8 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
         var span = driver.Telemetry.StartProcess(attempt.Assignment);
         try
         {
+            // This wait precedes the timeout and the retry policy, so that an unavailable table does not use up the job's attempts.
+            await OutboxOrigin.CatchUpAsync(worker.Services, Job.Body, _stop.Token).ConfigureAwait(false);
             _stop.Token.ThrowIfCancellationRequested();
             (_policy, var handler) = worker.Prepare(this);
             using (_policy.Timeout is { } timeout ? driver.Context.TimeProvider.CreateTimer(_ => OnTimeout(), null, timeout, AbandonAfter) : null)

@@ -156,6 +156,8 @@ internal sealed class JobScheduler(JobDriver driver)
         {
             if (change is { RunAt: > 0, Value.Job: null })
                 change = change with { Job = declaration?.CreateJob?.Invoke(declaration.Calendar.ToLocalTime(change.RunAt)) };
+            if (schedules.ExceedsLevelOne(change) && driver.Context.LogLimiter.TryPass(nameof(JobsLog.ScheduleRecordsExhausted), out _))
+                JobsLog.ScheduleRecordsExhausted(driver.Logger, driver.Name);
             var reply = schedules.ToLevelOne(change, driver.WallTime, driver.Group.Time.NextStamp) switch
             {
                 ({ } job, _) => driver.EnqueueAsync(job, change.Job?.Details ?? default, CancellationToken.None),

@@ -1,4 +1,5 @@
 using Mosaik.Jobs.Protocol;
+using Mosaik.Services.Driver;
 using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Driver;
@@ -12,6 +13,8 @@ internal sealed class JobWorker(WorkerOptions options, Func<JobExecution, Prepar
 {
     /// <summary>The work queue handle that started this worker.</summary>
     public object? Owner { get; init; }
+
+    public required ServiceRegistry Services { get; init; }
 
     public WorkerOptions Options => options;
 

@@ -44,6 +44,16 @@ internal static partial class JobsLog
     [LoggerMessage(9123, LogLevel.Error, "Work queue {Queue}: job {Job} is discarded in consumer group {ConsumerGroup}, because its last attempt has failed.")]
     public static partial void Discarded(ILogger logger, Exception error, string queue, long job, string consumerGroup);
 
+    [LoggerMessage(9124, LogLevel.Warning,
+        "Work queue {Queue}: consumer group {ConsumerGroup} completes its remaining jobs of the type {Type} without running them, "
+        + "because the group does not subscribe to that type now.")]
+    public static partial void TypeSkipped(ILogger logger, string queue, string consumerGroup, string type);
+
+    [LoggerMessage(9125, LogLevel.Warning,
+        "Work queue {Queue} activates feature level 2, because level 1 has no space for more changes to recurring jobs. "
+        + "Library versions without that level can then no longer open the queue.")]
+    public static partial void ScheduleRecordsExhausted(ILogger logger, string queue);
+
     [LoggerMessage(5506, LogLevel.Warning,
         "Work queue {Queue}: node {Node} has not renewed its lease, so it has crashed or is unreachable. "
         + "Its jobs ({Jobs}) run again, except for those that have reached MaxCrashes and become dead letters ({DeadLetters}).")]

@@ -28,7 +28,27 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
     /// <summary>Completes when the forwarder has stopped, or immediately if no forwarder was started.</summary>
     public Task Completion { get; private set; } = Task.CompletedTask;
 
-    public string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId);
+    public bool IsAddressedTo(string address, JobDriver queue) => address == GetAddress(queue);
+
+    public string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues) =>
+        "This node has not opened the queue with the format and secret that the jobs were written for. If that queue is gone, call DiscardOutboxJobsAsync on the table.";
+
+    /// <summary>Deletes the rows that the local replica has for an address, and returns whether there were any.</summary>
+    public async ValueTask<bool> DiscardAsync(string address, CancellationToken cancellationToken)
+    {
+        if (services.List<QueueInstance>().Exists(open => IsAddressedTo(address, open.Driver)))
+            throw new InvalidOperationException($"The work queue {address} is open on this node, so its jobs are still forwarded. Purge the jobs in the queue instead.");
+        var hadRows = false;
+        while (driver.Read(core => core.Outbox.Read(address, OutboxBatch.MaxJobs)) is { } page)
+        {
+            // The cursor keeps its token, so that the cursor still matches the queue's receipt if the queue is opened again.
+            var ack = new OutboxAck(address, page.Cursor, [.. page.Rows.Select(static row => row.Id)], page.Cursor.Token, FollowsCursor: true);
+            await AcknowledgeAsync(ack, cancellationToken).ConfigureAwait(false);
+            hadRows = true;
+        }
+
+        return hadRows;
+    }
 
     public RowWrite CreateWrite<T>(WorkQueue<T> queue, T value, JobOptions? options)
     {
@@ -68,6 +88,8 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
         await driver.Writer.Group.ExecuteAsync(new TableCommand.Acknowledge(ack).Encode(), Idempotent, cancellationToken).ConfigureAwait(false);
         return driver.Read(core => core.Outbox.HasShownRestore(ack));
     }
+
+    private static string GetAddress(JobDriver queue) => OutboxForwarder.FormatAddress(queue, queue.Group.Definition.BaseId);
 
     private async Task RunUntilClosedAsync(OutboxForwarder forwarder)
     {

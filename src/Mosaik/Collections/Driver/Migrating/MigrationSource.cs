@@ -40,7 +40,7 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     /// sealed table cannot delete jobs from its outbox.
     /// </summary>
     public async ValueTask<string?> RequestSealAsync() => source.Shared.Custom is { HasJobs: true }
-        ? "its outbox still has jobs; open their work queue in this release, and make sure that the queue has free space"
+        ? "its outbox still has jobs; open their work queue in this release and make sure that the queue has free space, or call DiscardOutboxJobsAsync"
         : await source.Shared.Group.RequestSealAsync().ConfigureAwait(false);
 
     /// <summary>

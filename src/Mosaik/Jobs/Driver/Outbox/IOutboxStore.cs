@@ -14,8 +14,11 @@ internal interface IOutboxStore
     /// <summary>How often a forwarder looks for rows that another process has left behind, and retries after a failure.</summary>
     TimeSpan PollInterval { get; }
 
-    /// <summary>Returns the address under which the rows for a queue are stored.</summary>
-    string GetAddress(JobDriver queue);
+    /// <summary>Returns whether the rows with an address were written for a queue.</summary>
+    bool IsAddressedTo(string address, JobDriver queue);
+
+    /// <summary>Tells the operator why none of the open queues has an address, and what to do with the rows.</summary>
+    string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues);
 
     /// <summary>Maps the address of each queue that has rows to the creation time of its oldest row.</summary>
     ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken);

@@ -78,10 +78,12 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     {
         try
         {
+            var queues = services.List<QueueInstance>().ConvertAll(static open => open.Driver);
+
             // A retry starts with one job, because the queue also writes refused batches to its log.
-            obstacle = services.List<QueueInstance>().Find(open => store.GetAddress(open.Driver) == address) is { } queue
-                ? await ForwardAsync(queue.Driver, address, obstacle is null ? OutboxBatch.MaxJobs : 1, stop).ConfigureAwait(false)
-                : "This node has not opened the queue with the format and secret that the jobs were written for.";
+            obstacle = queues.Find(open => store.IsAddressedTo(address, open)) is { } queue
+                ? await ForwardAsync(queue, address, obstacle is null ? OutboxBatch.MaxJobs : 1, stop).ConfigureAwait(false)
+                : store.ExplainUnknownAddress(address, queues);
         }
         catch (Exception error)
         {
@@ -100,7 +102,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         {
             var receipt = await queue.ForwardAsync(page.CreateBatch(_context.Random.NextUInt64(), queue.WallTime), store.SharesQuota, stop).ConfigureAwait(false);
             if (page.CreateAck(receipt) is not { } ack)
-                return "The queue is full.";
+                return "The queue is full, or a consumer group that subscribes to the oldest job has reached its quota.";
             if (await store.AcknowledgeAsync(ack, stop).ConfigureAwait(false))
                 OutboxLog.HistoriesDiffer(logger, store.Name, queue.Name);
         }

@@ -17,14 +17,13 @@ internal static class OutboxOrigin
         Headers = new Dictionary<string, string>(options?.Headers?.AsEnumerable() ?? [], StringComparer.Ordinal) { [Header] = table.ToString() },
     };
 
-    /// <summary>Returns a handler that first waits until the job's table is up to date, if this node has opened that table.</summary>
-    public static Func<CancellationToken, Task> WrapHandler(ServiceRegistry services, byte[] body, Func<CancellationToken, Task> handler) =>
-        JobBody.HasCustomHeaders(body) && new JobBody(body).ReadHeaders().TryGetValue(Header, out var table) ? CatchUpBefore(handler, services, GroupId.From(table)) : handler;
-
-    private static Func<CancellationToken, Task> CatchUpBefore(Func<CancellationToken, Task> handler, ServiceRegistry services, GroupId table) => async stop =>
+    /// <summary>Waits until a job's table is up to date, if this node has opened that table.</summary>
+    public static async ValueTask CatchUpAsync(ServiceRegistry services, byte[] body, CancellationToken stop)
     {
+        var table = JobBody.HasCustomHeaders(body) ? new JobBody(body).ReadHeaders().GetValueOrDefault(Header) : null;
+        if (table is null)
+            return;
         foreach (var instance in services.List<ServiceInstance>())
-            await instance.CatchUpAsync(table, stop).ConfigureAwait(false);
-        await handler(stop).ConfigureAwait(false);
-    };
+            await instance.CatchUpAsync(GroupId.From(table), stop).ConfigureAwait(false);
+    }
 }

@@ -18,6 +18,9 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
 
     private const long MissedAfterMs = 60_000, OverdueAfterMs = 300_000, KeepRetiredMs = 30 * TimeSpan.MillisecondsPerDay;
 
+    // The hashes of applications are odd, so no application owns a schedule with this value.
+    private const ulong NoOwner = 2;
+
     // Followers give the leader this much time to run a schedule that any node can run, so that each payload is usually sent only once.
     private const long FollowerDelayMs = 2000;
 
@@ -26,7 +29,7 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
     private const long MaxWaitMs = 50_000;
     private static readonly TimeSpan RestartAfter = TimeSpan.FromSeconds(20);
 
-    private static readonly TimeSpan TakeoverDelay = TimeSpan.FromSeconds(5), RetryDelay = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan TakeoverDelay = TimeSpan.FromSeconds(5), RetryDelay = TimeSpan.FromSeconds(10), MaxRolloutDuration = TimeSpan.FromHours(1);
 
     private readonly Dictionary<string, Observation> _observations = new(StringComparer.Ordinal);
     private readonly HashSet<string> _inFlight = new(StringComparer.Ordinal);
@@ -43,7 +46,7 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
     /// <summary>The number of schedules whose occurrence was more than five minutes late in the last plan.</summary>
     public int Overdue { get; private set; }
 
-    /// <summary>The number of local declarations that differed from the stored schedule in the last plan.</summary>
+    /// <summary>The number of stored schedules that this node declared differently or omitted in the last plan.</summary>
     public int Overridden { get; private set; }
 
     public ScheduleDeclaration? FindDeclaration(string name) => _declarations.GetValueOrDefault(name);
@@ -114,6 +117,7 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
     {
         _unreconciled?.Remove(name);
         _observations.GetValueOrDefault(name)?.Abandoned = null;
+        _observations.GetValueOrDefault(name)?.UndeclaredSince = null;
     }
 
     private ScheduleChange Claim(StoredSchedule value) => Write(value with { Job = null, Application = _application.GetValueOrDefault(), Declarer = self });
@@ -136,18 +140,26 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
         }
 
         if (declaration is null)
-        {
-            var isRemoved = (isStarting && !input.Peers.Contains(stored.Declarer)) || FindTakeoverTime(stored, input) is not null;
-            if (!isRemoved)
-                _unreconciled?.Remove(stored.Name);
-            return isRemoved ? Write(stored with { RetiredAt = input.Wall, Triggers = 0 }) : null;
-        }
-
+            return ReconcileUndeclared(stored, input, isStarting);
         var since = isStarting || !stored.IsListed() ? GetStartTime(input) : stored.Job is null ? FindTakeoverTime(stored, input) : null;
         if (since is { } start)
             return Claim(stored.Redefine(declaration.Rule, declaration.Calendar, start));
         Overridden++;
         return null;
+    }
+
+    /// <summary>Handles a schedule that this node's application has recorded, but that this node does not declare.</summary>
+    private ScheduleChange? ReconcileUndeclared(StoredSchedule stored, ScheduleInput input, bool isStarting)
+    {
+        if ((isStarting && !input.Peers.Contains(stored.Declarer)) || FindTakeoverTime(stored, input) is not null)
+            return Write(stored with { RetiredAt = input.Wall, Triggers = 0 });
+        _unreconciled?.Remove(stored.Name);
+        Overridden++;
+
+        // If the difference outlasts a rollout, only some replicas are configured to declare the schedule. Recording that fact keeps the
+        // other replicas and their successors from retiring the schedule while its declarer is down.
+        var since = Observe(stored.Name).UndeclaredSince ??= input.Now;
+        return input.Now - since >= MaxRolloutDuration ? Write(stored with { Application = NoOwner }) : null;
     }
 
     /// <summary>Returns the time since which no node has represented the stored rule, or null if this node must not replace the rule yet.</summary>
@@ -221,6 +233,8 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
         public (long After, long Wall, TimeSpan At)? Future { get; set; }
 
         public (ulong Declarer, TimeSpan Since, TimeSpan Delay, bool IsCounted)? Abandoned { get; set; }
+
+        public TimeSpan? UndeclaredSince { get; set; }
 
         public int Takeovers { get; set; }
     }

@@ -12,11 +12,15 @@ internal sealed class ScheduleSet(ImmutableSortedDictionary<string, StoredSchedu
     public ImmutableSortedDictionary<string, StoredSchedule> All => field ??= stored.AddRange(
         LevelOneSchedules.Read(records).Where(schedule => !stored.ContainsKey(schedule.Name)).Select(static schedule => KeyValuePair.Create(schedule.Name, schedule)));
 
+    /// <summary>Returns whether a change needs a new record for which level 1 has no space. A run reuses the record of the previous run.</summary>
+    /// <remarks>Level 1 evicts its oldest record at the limit, which would lose an occurrence. The changes that are in flight need space too.</remarks>
+    public bool ExceedsLevelOne(ScheduleChange change) =>
+        level < 2 && records.Length + ScheduleCore.MaxInFlight >= JobLimits.Schedules && change is not { RunAt: > 0, Expected.Progress: > 0 };
+
     /// <summary>Converts a change to a request of feature level 1. Returns two nulls if the change must be written at level 2.</summary>
     public (NewJob? Job, Operation? Operation) ToLevelOne(ScheduleChange change, long wall, long agreed)
     {
-        // Level 1 evicts its oldest record at the limit, which would lose an occurrence. Leave room for the changes that are in flight.
-        if (level >= 2 || records.Length + ScheduleCore.MaxInFlight >= JobLimits.Schedules || (change.Job is { Body: var body } && JobBody.HasCustomHeaders(body)))
+        if (level >= 2 || ExceedsLevelOne(change) || (change.Job is { Body: var body } && JobBody.HasCustomHeaders(body)))
             return default;
         return change is { Job: { } job, Value.Rule: var rule }
             ? (new NewJob(job.Body, 0, LevelOneSchedules.CreateOccurrence(change, rule, wall, agreed)), null)
