@@ -63,6 +63,26 @@ public sealed class ShopSampleTests : IAsyncDisposable
         await UntilAsync(async () => (await SendAsync(HttpMethod.Get, 2, "stock/pear")).Text == "50");
     }
 
+    [Fact]
+    public async Task An_open_page_shows_changes_from_another_replica_and_escapes_markup()
+    {
+        Assert.SkipWhen(Browser.Path is null, "needs a browser: apt-get install chromium");
+        const string markup = "<b>not bold";
+        await Task.WhenAll(StartAsync(1), StartAsync(2), StartAsync(3));
+        await using var browser = await Browser.OpenAsync($"http://127.0.0.1:{_http + 1}/");
+
+        // The click is repeated until the page has connected to its hub and shows the notification.
+        await browser.UntilAsync(
+            "document.querySelector('.restock')?.click(); document.body?.textContent ?? ''",
+            static text => text.Contains("apple: 10 in stock", StringComparison.Ordinal));
+        await UntilAsync(async () => (await SendAsync(HttpMethod.Put, 2, $"stock/{Uri.EscapeDataString(markup)}?count=7")).Status == HttpStatusCode.NoContent);
+        foreach (var list in (string[])["shelf", "activity"])
+            await browser.UntilAsync($"document.getElementById('{list}').textContent", static text => text.Contains(markup, StringComparison.Ordinal));
+
+        _replicas[1].Interrupt();
+        Assert.Equal(0, await _replicas[1].ExitAsync());
+    }
+
     private async Task UntilAsync(Func<Task<bool>> condition)
     {
         for (var end = DateTime.UtcNow + BusyMachine.Timeout; !await condition(); await Task.Delay(200))

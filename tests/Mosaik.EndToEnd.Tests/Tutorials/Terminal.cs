@@ -4,7 +4,7 @@ using System.Threading.Channels;
 
 namespace Mosaik.EndToEnd.Tests.Tutorials;
 
-/// <summary>A program as its user sees it: one screen for stdout and stderr, and a keyboard.</summary>
+/// <summary>A program as its user sees it, with one screen for stdout and stderr.</summary>
 internal sealed class Terminal : IAsyncDisposable
 {
     private readonly Process _process;
@@ -12,11 +12,11 @@ internal sealed class Terminal : IAsyncDisposable
     private readonly List<string> _read = [];
     private readonly Task _screen;
 
-    public Terminal(string[] command, IEnumerable<KeyValuePair<string, string>> environment)
+    public Terminal(string[] command, string directory, IEnumerable<KeyValuePair<string, string>> environment)
     {
         var start = new ProcessStartInfo(command[0], command[1..])
         {
-            RedirectStandardInput = true,
+            WorkingDirectory = directory,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
@@ -49,17 +49,19 @@ internal sealed class Terminal : IAsyncDisposable
         throw new InvalidOperationException($"No line is {line}. The screen has:\n{string.Join('\n', _read.TakeLast(30))}");
     }
 
-    public async Task TypeAsync(string line)
+    /// <summary>Stops the program gracefully. The method sends SIGTERM, because the children of a background job ignore SIGINT.</summary>
+    public async Task InterruptAsync()
     {
-        await _process.StandardInput.WriteAsync(line + "\n");
-        await _process.StandardInput.FlushAsync();
+        using var signal = Process.Start("sh", ["-c", $"kill {Id}"]);
+        await WaitForExitAsync();
     }
 
     /// <summary>Waits for the program to exit, and asserts exit code 0.</summary>
     public async Task WaitForExitAsync()
     {
         await _process.WaitForExitAsync().WaitAsync(BusyMachine.Timeout);
-        Assert.Equal(0, _process.ExitCode);
+        var rest = await _unread.Reader.ReadAllAsync().ToListAsync();
+        Assert.True(_process.ExitCode == 0, $"The previous command exited with {_process.ExitCode}:\n{string.Join('\n', _read.Concat(rest).TakeLast(30))}");
     }
 
     /// <summary>Kills the program if it is still running.</summary>
