@@ -40,9 +40,7 @@ internal sealed class HeapGuard(long heapLimit)
         {
             if (_core.OnPolled(GetHeapSize()))
                 Collect();
-#pragma warning disable RS0030 // Only a node that measures its real process has a guard, so virtual time does not apply.
             Thread.Sleep(_core.GetPollInterval(GetHeapSize()));
-#pragma warning restore RS0030
         }
     }
 

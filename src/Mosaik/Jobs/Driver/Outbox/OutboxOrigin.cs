@@ -14,7 +14,7 @@ internal static class OutboxOrigin
 
     public static JobOptions AddHeader(JobOptions? options, GroupId table) => (options ?? new()) with
     {
-        Headers = new Dictionary<string, string>(options?.Headers?.AsEnumerable() ?? [], StringComparer.Ordinal) { [Header] = table.ToString() },
+        Headers = new Dictionary<string, string>(options?.Headers?.AsEnumerable() ?? [], StringComparer.Ordinal) { [Header] = table.ToString(null, null) },
     };
 
     /// <summary>Waits until a job's table is up to date, if this node has opened that table.</summary>

@@ -21,7 +21,7 @@ internal sealed class ProblemTracker
         {
             // A problem can be reworded while it lasts, for example when a second node fails, so its duration is tracked by its code.
             var since = previous.Find(old => old.Problem.Code == problem.Code)?.Since ?? now;
-            var isConfirmed = now - since >= (DeploymentCodes.Contains(problem.Code) ? DeploymentDelay : Delay);
+            var isConfirmed = now - since >= (DeploymentCodes.Contains(problem.Code, StringComparer.Ordinal) ? DeploymentDelay : Delay);
             if (isConfirmed && !previous.Exists(old => old.IsConfirmed && old.Matches(problem)))
                 confirmed.Add(problem);
             _tracked.Add(new TrackedProblem(problem, since, isConfirmed));
