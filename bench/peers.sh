@@ -7,6 +7,7 @@
 # etcd is a cluster of three: etcd1, etcd2 and etcd3 name one member. A member that was killed starts again with its data.
 # etcd-disk is another one, etcd4 to etcd6, with its data on the disk of MOSAIK_BENCH_DISK (/var/tmp); it is started only by its name.
 # etcd-defaults is a third, etcd7 to etcd9, with the default timeouts of etcd. It too is started only by its name.
+# postgres is a primary with two standbys on that disk, one of which must confirm each commit. It is started only by its name, and must be installed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 dir=artifacts/peers
@@ -54,11 +55,41 @@ etcd_options() {
     [ "$i" -ge 7 ] || echo --heartbeat-interval 50 --election-timeout 300
 }
 
+postgres_data=${MOSAIK_BENCH_DISK:-/var/tmp}/mosaik-bench-postgres
+
+# PostgreSQL refuses to run as root.
+run_postgres() (
+    PATH=$PATH$(printf ':%s' /usr/lib/postgresql/*/bin)
+    [ "$(id -u)" != 0 ] || { chown nobody "$postgres_data" && set -- setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups "$@"; }
+    cd "$postgres_data" && "$@"
+) >>"$dir/postgres.log" 2>&1
+
+start_postgres() {
+    local options="-k '$postgres_data' -h 127.0.0.1" i
+    mkdir -p "$dir" && mkdir "$postgres_data" && run_postgres initdb -D 1 --no-sync --auth trust --username postgres || return 1
+    run_postgres pg_ctl start -D 1 -o "$options -p 7401 -c synchronous_standby_names='ANY 1 (*)'" || return 1
+    head -n 1 "$postgres_data/1/postmaster.pid" >"$dir/postgres.pid"
+    for i in 2 3; do
+        run_postgres pg_basebackup -D $i -h 127.0.0.1 -p 7401 -U postgres -R -c fast && run_postgres pg_ctl start -D $i -o "$options -p 740$i" || return 1
+    done
+}
+
+stop_postgres() {
+    [ -d "$postgres_data" ] || return 0
+    for i in 3 2 1; do run_postgres pg_ctl stop -D $i -m immediate; done
+    rm -rf "$postgres_data" "$dir/postgres.pid"
+    say "postgres stopped"
+}
+
 is_running() { [ -f "$dir/$1.pid" ] && kill -0 "$(cat "$dir/$1.pid")" 2>/dev/null; }
 
 start() {
     local peer=$1
     is_running "$peer" && { say "$peer runs already"; return 0; }
+    if [ "$peer" = postgres ]; then
+        if start_postgres; then say "postgres started"; else say "postgres did not start (apt-get install postgresql; see $dir/postgres.log)"; fi
+        return 0
+    fi
     fetch "$peer" || return 0
     export LD_LIBRARY_PATH="$PWD/$dir/usr/lib/$(uname -m)-linux-gnu"
     case $peer in
@@ -73,6 +104,7 @@ start() {
 
 stop() {
     local peer=$1
+    [ "$peer" != postgres ] || { stop_postgres; return 0; }
     is_running "$peer" || { rm -f "$dir/$peer.pid"; return 0; }
     kill "$(cat "$dir/$peer.pid")"
     rm -f "$dir/$peer.pid"
@@ -92,5 +124,5 @@ done
 set -- "${names[@]}"
 case $command in
     fetch | start | stop | status) for peer in "$@"; do "$command" "$peer" || true; done ;;
-    *) sed -n '2,9p' "$0"; exit 64 ;;
+    *) sed -n '2,10p' "$0"; exit 64 ;;
 esac

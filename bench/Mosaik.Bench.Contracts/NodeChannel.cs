@@ -34,6 +34,9 @@ public sealed record MeasureRequest(double WarmUpSeconds, double WindowSeconds, 
 {
     public static MeasureRequest Shutdown { get; } = new(0, 0, 0);
 
+    /// <summary>The variant to measure, for a node that serves several variants.</summary>
+    public string Variant { get; init; } = "";
+
     public bool IsShutdown => WarmUpSeconds <= 0 && WindowSeconds <= 0;
 
     public bool IsWarmUp => WarmUpSeconds > 0;

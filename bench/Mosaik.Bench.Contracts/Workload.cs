@@ -28,6 +28,9 @@ public sealed record Workload(
     /// <summary>The targets for the 99th percentile, if it is compared in addition to the median.</summary>
     public Func<string, string, Target?>? TailTargets { get; init; }
 
+    /// <summary>Stops the processes that serve all rounds, or is null if each round has its own processes.</summary>
+    public Func<Task>? CloseSharedProcessesAsync { get; init; }
+
     /// <summary>Whether every round has to meet the targets, not only the median of the rounds.</summary>
     public bool ChecksWorstRound { get; init; }
 

@@ -42,6 +42,7 @@ public static class PeerList
         "netmq-consumers" => new NetMqConsumers(),
         "netmq-producers" => new NetMqProducers(),
         "dotnext-member" => new DotNextMember(),
+        "postgres-replica" => new PostgresReplica(),
         "etcd-client" => new EtcdClientRole(),
         _ => null,
     };

@@ -30,7 +30,8 @@ static int Usage()
         """
         mosaik-bench list
         mosaik-bench floors [--quick] [--out file]
-        mosaik-bench run <ID…|all> [--quick|--full] [--rounds n] [--placement free|pinned|both] [--processes 1|2] [--variant v]… [--peer p]… [--no-floors] [--out file]
+        mosaik-bench run <ID…|all> [--quick|--full] [--rounds n] [--placement free|pinned|both] [--processes 1|2] [--variant v]… [--peer p]…
+            [--seconds s] [--no-floors] [--no-repeats] [--out file]
         mosaik-bench micro [catalog|codec]… [--quick|--full] [--rounds n] [--out file]
         unshare --net mosaik-bench lines [--megabits n] [--seconds n] [--round-trip ms] [--seed n]
         mosaik-bench soak <seconds>
@@ -112,6 +113,14 @@ static RunOptions? Parse(string[] arguments)
             case ["--no-floors", ..]:
                 options = options with { HasFloors = false };
                 rest = rest[1..];
+                break;
+            case ["--no-repeats", ..]:
+                options = options with { RepeatsNoisyRounds = false };
+                rest = rest[1..];
+                break;
+            case ["--seconds", var n, ..]:
+                options = options with { ChosenWindow = TimeSpan.FromSeconds(double.Parse(n, CultureInfo.InvariantCulture)) };
+                rest = rest[2..];
                 break;
             case ["--rounds", var n, ..]:
                 options = options with { Rounds = int.Parse(n, CultureInfo.InvariantCulture) };

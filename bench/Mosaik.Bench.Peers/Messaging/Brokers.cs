@@ -10,6 +10,7 @@ public static class Brokers
 {
     public const int RedisPort = 7001;
     public const int NatsPort = 7002;
+    public const int PostgresPort = 7401;
 
     /// <summary>The RabbitMQ servers of <c>bench/queue-peers.sh</c>.</summary>
     public static IReadOnlyList<int> RabbitPorts { get; } = [7131, 7132, 7133];
@@ -39,6 +40,7 @@ public static class Brokers
         "rabbitmq" => RabbitPorts.All(IsOpen) ? null : "RabbitMQ is not running (bench/queue-peers.sh)",
         "jetstream" => JetStreamPorts.All(IsOpen) ? null : "JetStream is not running (bench/queue-peers.sh)",
         "hangfire" => Postgres is not null ? null : "PostgreSQL is not running (eng/lib/with-postgres)",
+        "postgres" => IsOpen(PostgresPort) ? null : "PostgreSQL is not running (bench/peers.sh start postgres)",
         "redis" => IsOpen(RedisPort) ? null : "redis-server is not running (bench/peers.sh start redis)",
         "etcd" => EtcdPorts.All(IsOpen) ? null : "etcd is not running (bench/peers.sh start etcd)",
         "etcd-disk" => EtcdDiskPorts.All(IsOpen) ? null : "etcd is not running on the disk (bench/peers.sh start etcd-disk)",

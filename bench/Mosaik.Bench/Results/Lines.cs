@@ -64,6 +64,11 @@ internal sealed record RatioLine(
     /// <summary>The mean share of CPU time that the hypervisor withheld during the rounds, in percent.</summary>
     public double StealPct { get; init; }
 
+    /// <summary>The median of the rounds' 99th percentiles, if the workload measures latencies.</summary>
+    public double? OursP99Us { get; init; }
+
+    public double? PeerP99Us { get; init; }
+
     /// <summary>CPU microseconds per operation, summed over all processes. This is less sensitive to noise than a rate.</summary>
     public double OursCpuUsPerOp { get; init; }
 

@@ -23,12 +23,13 @@ internal sealed class MachineNoise
     private readonly Ticks _before = Read();
 
     /// <summary>Finishes the measurement.</summary>
+    /// <param name="sharedCpuSeconds">The CPU time of the benchmark's processes that keep running after the round.</param>
     /// <returns>The steal time in percent, and why the round is noisy (null if it is not).</returns>
-    public (double StealPercent, string? Reason) Stop()
+    public (double StealPercent, string? Reason) Stop(double sharedCpuSeconds)
     {
         var after = Read();
         var seconds = Stopwatch.GetElapsedTime(_start).TotalSeconds;
-        var otherCores = (after.Busy - _before.Busy - (after.Own - _before.Own)) / TicksPerSecond / seconds;
+        var otherCores = (((after.Busy - _before.Busy - (after.Own - _before.Own)) / TicksPerSecond) - sharedCpuSeconds) / seconds;
         var steal = 100.0 * (after.Steal - _before.Steal) / Math.Max(1, after.Total - _before.Total);
         return (steal, otherCores > MaxOtherCores ? "load" : steal > MaxStealPercent ? "steal" : null);
     }

@@ -12,8 +12,13 @@ internal sealed record RunOptions(bool IsQuick, int Rounds, IReadOnlyList<Placem
     private static readonly TimeSpan FullOpenLoopWarmUp = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan FullOpenLoopWindow = TimeSpan.FromSeconds(10);
 
+    public bool RepeatsNoisyRounds { get; init; } = true;
+
+    /// <summary>The duration of a throughput measurement, or null for the default.</summary>
+    public TimeSpan? ChosenWindow { get; init; }
+
     /// <summary>The total time budget for repeating noisy rounds.</summary>
-    public TimeSpan RepeatBudget => IsQuick ? TimeSpan.FromSeconds(20) : TimeSpan.MaxValue;
+    public TimeSpan RepeatBudget => !RepeatsNoisyRounds ? TimeSpan.Zero : IsQuick ? TimeSpan.FromSeconds(20) : TimeSpan.MaxValue;
 
     /// <summary>The names of the compared systems to run. Empty means all.</summary>
     public IReadOnlyList<string> Peers { get; init; } = [];
@@ -31,5 +36,5 @@ internal sealed record RunOptions(bool IsQuick, int Rounds, IReadOnlyList<Placem
 
     public TimeSpan OpenLoopWindow => IsQuick ? QuickWindow : FullOpenLoopWindow;
 
-    public TimeSpan Window => IsQuick ? QuickWindow : FullWindow;
+    public TimeSpan Window => ChosenWindow ?? (IsQuick ? QuickWindow : FullWindow);
 }

@@ -52,6 +52,9 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
             foreach (var placement in placements)
                 await RunAsync(workload, variant, placement);
         }
+
+        if (workload.CloseSharedProcessesAsync is { } closeAsync)
+            await closeAsync();
     }
 
     private async Task RunAsync(Workload workload, string variant, Placement placement)
@@ -99,7 +102,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
                 samples.Add(sample);
             }
 
-            var (steal, reason) = noise.Stop();
+            var (steal, reason) = noise.Stop(workload.CloseSharedProcessesAsync is null ? 0 : samples.Sum(static s => s.Resources.CpuSeconds));
             if (samples.Exists(static s => s.LossPercent > 0))
                 reason = "loss";
             var elapsed = Stopwatch.GetElapsedTime(start);
@@ -187,6 +190,8 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
             target is null ? null : checkedRatio >= target.Must, target?.Stretch is { } stretch ? checkedRatio >= stretch : null)
         {
             StealPct = rounds.Average(static r => r.StealPercent),
+            OursP99Us = GetMedianP99(ours),
+            PeerP99Us = GetMedianP99(theirs),
             OursCpuUsPerOp = Median(ours.ConvertAll(CpuPerOperation)),
             PeerCpuUsPerOp = Median(theirs.ConvertAll(CpuPerOperation)),
             OursAllocBytesPerOp = Median(ours.ConvertAll(AllocatedPerOperation)),
@@ -195,6 +200,8 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
         writer.Write(line);
         summary.Show(line);
     }
+
+    private static double? GetMedianP99(List<Sample> samples) => Median(samples.ConvertAll(static s => s.Latency?.P99 ?? 0)) is > 0 and var p99 ? p99 : null;
 
     private static double CpuPerOperation(Sample sample) => sample.Resources.CpuSeconds * 1e6 / Math.Max(1, sample.Operations);
 

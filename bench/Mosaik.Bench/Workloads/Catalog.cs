@@ -1,6 +1,7 @@
 using Mosaik.Bench.Contracts;
 using Mosaik.Bench.Floors;
 using Mosaik.Bench.Peers;
+using Mosaik.Bench.Workloads.Application;
 using Mosaik.Bench.Workloads.ColdStart;
 using Mosaik.Bench.Workloads.Collections;
 using Mosaik.Bench.Workloads.Disks;
@@ -25,7 +26,7 @@ internal static class Catalog
     [
         X1(), Q1(), Q2(), Q3(), Q4(), Q5(), .. ColdStartWorkloads.All, .. StreamWorkloads.All, .. GroupWorkloads.All, .. CollectionWorkloads.All,
         .. DiskWorkloads.All, .. TableWorkloads.All, .. WebWorkloads.All,
-        .. JobWorkloads.All,
+        .. JobWorkloads.All, ApplicationWorkload.Create(),
     ];
 
     /// <summary>The benchmarks of the <c>micro</c> command, by argument name.</summary>
@@ -142,6 +143,8 @@ internal static class Catalog
     public static INodeRole CreateRole(string name) => name switch
     {
         QueueMember.Role => new QueueMember(),
+        "mosaik-replica" => new TableReplica(),
+        "floor-replica" => new BareReplica(),
         "quic-sink" => new QuicSink(),
         "quic-source" => new QuicSource(),
         "quic-sink-among-strangers" => new FloodedSink(),

@@ -14,10 +14,14 @@ namespace Mosaik.Bench.Workloads.ColdStart;
 internal sealed class ColdStartNode : INodeRole
 {
     private Network? _network;
+    private DiskFolder? _folder;
 
     /// <summary>Starts the nodes concurrently, and waits until all are ready.</summary>
     /// <param name="nodes">The processes.</param>
-    /// <param name="operation">The first operation: "datum" (a stream message), "write" (a map write) or "majority" (a quorum write).</param>
+    /// <param name="operation">
+    /// The first operation: "datum" (a stream message), "write" (a map write), "majority" (a quorum write), "stored" (opening maps on a
+    /// disk) or "services" (a table write and a job, on a disk).
+    /// </param>
     /// <param name="maps">The number of maps that each node writes to.</param>
     public static Task StartAllAsync(IReadOnlyList<NodeProcess> nodes, string operation, int maps)
     {
@@ -25,18 +29,32 @@ internal sealed class ColdStartNode : INodeRole
         return Task.WhenAll(nodes.Select((node, i) => node.StartAsync(new(addresses[i], string.Join(' ', addresses), maps, 0) { Variant = operation })));
     }
 
+    /// <summary>Returns the options of one of several nodes. With a data directory, every node is a voting replica.</summary>
+    public static NetworkOptions CreateOptions(NodeStart start, DiskFolder? folder) => new()
+    {
+        SecretKey = KeyOf(start.Address),
+        BindAddresses = [IPEndPoint.Parse(start.Address)],
+        Peers = [.. start.Key.Split(' ').Select(static address => $"{KeyOf(address).PeerId}@{address}")],
+        DataDirectory = folder?.Path,
+        Replicas = folder is null ? null : start.Key.Split(' ').Length,
+    };
+
     public async Task<NodeReady> StartAsync(NodeStart start)
     {
         var all = start.Key.Split(' ');
+        _folder = start.Variant is "services" or "stored" ? new DiskFolder() : null;
 
         // A single node is configured like a user's first program, without a fixed identity key or port.
-        _network = await Network.StartAsync("bench", all.Length == 1 ? new() { BindAddresses = [new(IPAddress.Loopback, 0)] } : new NetworkOptions
+        _network = await Network.StartAsync("bench", all.Length == 1 ? new() { BindAddresses = [new(IPAddress.Loopback, 0)] } : CreateOptions(start, _folder));
+        if (start.Variant == "services")
         {
-            SecretKey = KeyOf(start.Address),
-            BindAddresses = [IPEndPoint.Parse(start.Address)],
-            Peers = [.. all.Select(static address => $"{KeyOf(address).PeerId}@{address}")],
-        });
-        if (start.Variant != "datum")
+            await Task.WhenAll(Enumerable.Range(0, start.Concurrency).Select(i => UseTableAndQueueAsync(_network, i)));
+        }
+        else if (start.Variant == "stored")
+        {
+            await Task.WhenAll(Enumerable.Range(0, start.Concurrency).Select(i => _network.Collections.Map<string, int>($"map {i}").When.Online().WaitAsync().AsTask()));
+        }
+        else if (start.Variant != "datum")
         {
             var options = new CollectionOptions { Safety = start.Variant == "majority" ? Safety.Majority(all.Length) : Safety.Available };
             await Task.WhenAll(Enumerable.Range(0, start.Concurrency).Select(
@@ -63,7 +81,20 @@ internal sealed class ColdStartNode : INodeRole
         return new MeasureResult(1, Stopwatch.GetElapsedTime(start).TotalSeconds, meter.Stop(), null);
     }
 
-    public ValueTask DisposeAsync() => _network?.DisposeAsync() ?? ValueTask.CompletedTask;
+    public async ValueTask DisposeAsync()
+    {
+        if (_network is not null)
+            await _network.DisposeAsync();
+        _folder?.Dispose();
+    }
+
+    private static async Task UseTableAndQueueAsync(Network network, int number)
+    {
+        var table = network.Collections.Table<int, int>($"table {number}");
+        //QUEUE
+        await table.When.Online();
+        await table.SetAsync(number, number);
+    }
 
     private static SecretKey KeyOf(string address) => SecretKey.FromText($"bench {address}");
 }

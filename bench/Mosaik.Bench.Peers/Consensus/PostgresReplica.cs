@@ -1,0 +1,52 @@
+using System.Text.Json;
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Peers.Messaging;
+using Npgsql;
+
+namespace Mosaik.Bench.Peers.Consensus;
+
+/// <summary>An application process that keeps its data in the PostgreSQL primary of <c>bench/peers.sh</c>, with prepared statements.</summary>
+internal sealed class PostgresReplica : ApplicationReplica
+{
+    private readonly string[] _upserts =
+        [.. Enumerable.Range(0, TableCount).Select(static i => $"insert into t{i} values ($1, $2) on conflict (k) do update set v = excluded.v")];
+
+    private readonly NpgsqlDataSource _database = NpgsqlDataSource.Create(
+        $"Host=127.0.0.1;Port={Brokers.PostgresPort};Username=postgres;Max Auto Prepare=40;No Reset On Close=true;GSS Encryption Mode=Disable");
+
+    private bool _isFirst;
+
+    protected override bool IsLeader => _isFirst;
+
+    public override async Task<NodeReady> StartAsync(NodeStart start)
+    {
+        _isFirst = start.Key.Split(' ')[0] == start.Address;
+        if (await ExecuteAsync("select count(*) from pg_stat_replication where sync_state = 'quorum'") is not 2L)
+            throw new InvalidOperationException("PostgreSQL does not have two synchronous standbys.");
+        if (_isFirst)
+        {
+            await ExecuteAsync("create table if not exists counters (k int primary key, v bigint)");
+            for (var i = 0; i < TableCount; i++)
+                await ExecuteAsync($"create table if not exists t{i} (k int primary key, v text)");
+        }
+
+        return new NodeReady(start.Address, "");
+    }
+
+    public override ValueTask DisposeAsync() => _database.DisposeAsync();
+
+    protected override Task WriteAsync(int table, Row row) => ExecuteAsync(_upserts[table], row.Key, JsonSerializer.Serialize(row));
+
+    protected override async Task<Row?> ReadAsync(int key) =>
+        await ExecuteAsync("select v from t0 where k = $1", key) is string json ? JsonSerializer.Deserialize<Row>(json) : null;
+
+    protected override Task IncrementAsync() => ExecuteAsync("insert into counters values (0, 1) on conflict (k) do update set v = counters.v + 1");
+
+    private async Task<object?> ExecuteAsync(string sql, params object[] values)
+    {
+        await using var command = _database.CreateCommand(sql);
+        foreach (var value in values)
+            command.Parameters.AddWithValue(value);
+        return await command.ExecuteScalarAsync();
+    }
+}

@@ -1,0 +1,72 @@
+using Mosaik.Bench.Contracts;
+using Mosaik.Bench.Contracts.Consensus;
+using Mosaik.Bench.Peers.Messaging;
+
+namespace Mosaik.Bench.Workloads.Application;
+
+/// <summary>Measures three application processes that all make calls. The latency is that of the process with the highest p99.</summary>
+/// <remarks>The warm-up takes much longer than a round, so the processes serve all rounds and variants, and are idle in between.</remarks>
+internal sealed class ApplicationSide(string name, IReadOnlyList<string> warmUpVariants) : IWorkloadSide
+{
+    private const double ColdStartSeconds = 5;
+
+    private readonly List<NodeProcess> _nodes = [];
+    private bool _isWarm;
+
+    public string Name => name;
+
+    public bool IsEncrypted => name == "mosaik";
+
+    public string? UnavailableReason => Brokers.GetUnavailableReason(name);
+
+    public async ValueTask StartAsync(RunPlan plan)
+    {
+        if (plan.IsColdStart)
+            await CloseAsync();
+        if (_nodes.Count > 0)
+            return;
+        var addresses = ClusterSide.FreeAddresses(3);
+        _nodes.AddRange(addresses.Select(_ => NodeProcess.Launch($"{name}-replica", core: null)));
+        await Task.WhenAll(_nodes.Select((node, i) => node.StartAsync(new NodeStart(addresses[i], string.Join(' ', addresses), 0, 0))));
+    }
+
+    public async ValueTask<Sample> RunAsync(RunPlan plan)
+    {
+        if (plan.IsColdStart)
+            return await MeasureAsync(plan.Variant, ColdStartSeconds);
+        if (!_isWarm)
+            await JitWarmUp.RepeatUntilIdleAsync(RunAllVariantsAsync);
+        _isWarm = true;
+        return await MeasureAsync(plan.Variant, plan.Window.TotalSeconds);
+    }
+
+    // The JIT compilers of new processes keep working after the calls have ended, and would slow down the other system.
+    public ValueTask StopAsync() => _isWarm ? default : new(CloseAsync());
+
+    public async Task CloseAsync()
+    {
+        await Task.WhenAll(_nodes.Select(static node => node.DisposeAsync().AsTask()));
+        _nodes.Clear();
+        _isWarm = false;
+    }
+
+    private async Task<Resources> RunAllVariantsAsync(MeasureRequest work)
+    {
+        var resources = new Resources();
+        foreach (var variant in warmUpVariants)
+            resources = resources.Plus((await MeasureAsync(variant, work.WindowSeconds / warmUpVariants.Count)).Resources);
+        return resources;
+    }
+
+    private async Task<Sample> MeasureAsync(string variant, double window)
+    {
+        var serverCpu = Brokers.CpuSeconds(name);
+        var results = await Task.WhenAll(_nodes.Select(node => node.MeasureAsync(new MeasureRequest(0, window, 0) { Variant = variant })));
+        var (operations, seconds) = (results.Sum(static result => result.Operations), results.Max(static result => result.Seconds));
+        return new Sample(operations / seconds, "1/s", IsHigherBetter: true, operations, seconds)
+        {
+            Resources = results.Aggregate(new Resources(CpuSeconds: Brokers.CpuSeconds(name) - serverCpu), static (sum, result) => sum.Plus(result.Resources)),
+            Latency = results.Select(static result => result.Latency).MaxBy(static latency => latency?.P99),
+        };
+    }
+}
