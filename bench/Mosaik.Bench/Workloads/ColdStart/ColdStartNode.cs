@@ -91,9 +91,12 @@ internal sealed class ColdStartNode : INodeRole
     private static async Task UseTableAndQueueAsync(Network network, int number)
     {
         var table = network.Collections.Table<int, int>($"table {number}");
-        //QUEUE
+        var queue = network.Jobs.WorkQueue<int>($"queue {number}");
         await table.When.Online();
         await table.SetAsync(number, number);
+        await queue.When.Online();
+        _ = queue.ProcessAsync(static (_, _) => Task.CompletedTask); // the worker stops with the node
+        await queue.EnqueueAsync(number);
     }
 
     private static SecretKey KeyOf(string address) => SecretKey.FromText($"bench {address}");

@@ -3,11 +3,10 @@ using Mosaik.Bench.Contracts;
 namespace Mosaik.Bench.Workloads.ColdStart;
 
 /// <summary>Benchmark F2: measures the mean CPU usage of idle nodes that have each written once to every shared map.</summary>
-/// <param name="name">The name shown in the results.</param>
 /// <param name="count">The number of nodes.</param>
-/// <param name="maps">The number of maps.</param>
-/// <param name="spins">Whether thread pool threads spin before they sleep, which is the runtime's default.</param>
-internal sealed class IdleSide(string name, int count, int maps, bool spins) : IWorkloadSide
+/// <param name="operation">The first operation of each <see cref="ColdStartNode"/>.</param>
+/// <param name="maps">The number of maps, or of tables and of queues.</param>
+internal sealed class IdleSide(int count, string operation, int maps) : IWorkloadSide
 {
     public const string Unit = "% of a core";
 
@@ -19,15 +18,15 @@ internal sealed class IdleSide(string name, int count, int maps, bool spins) : I
 
     private readonly List<NodeProcess> _nodes = [];
 
-    public string Name => name;
+    public string Name => "mosaik";
 
     public bool IsEncrypted => true;
 
     public async ValueTask StartAsync(RunPlan plan)
     {
         for (var i = 0; i < count; i++)
-            _nodes.Add(NodeProcess.Launch("fresh-node", core: null, spins ? [] : [("DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0")]));
-        await ColdStartNode.StartAllAsync(_nodes, "write", maps);
+            _nodes.Add(NodeProcess.Launch("fresh-node", core: null));
+        await ColdStartNode.StartAllAsync(_nodes, operation, maps);
     }
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
