@@ -52,7 +52,9 @@ public sealed partial class Table<TKey, TValue>
                     var hasJobs = proposal.HasJobs();
                     if (hasJobs)
                         await _driver.Writer.ActivateOutboxAsync(cancellationToken).ConfigureAwait(false);
-                    var outcome = NeedsLog(state, proposal, rejected) ? await CommitAsync(proposal, Remaining(), discarded, cancellationToken).ConfigureAwait(false) : 0;
+                    var outcome = !NeedsLog(state, proposal, rejected) ? 0
+                        : waiter is null ? await CommitAsync(proposal, chain: null, Remaining(), discarded, cancellationToken).ConfigureAwait(false)
+                        : await CommitQueuedAsync(waiter, state, proposal, Remaining(), discarded, cancellationToken).ConfigureAwait(false);
                     if (outcome is { } revision)
                     {
                         error?.Throw();
@@ -69,8 +71,10 @@ public sealed partial class Table<TKey, TValue>
                     throw new TableConflictException(StoreId, _timeout);
                 if (contended is { Pause.Ticks: > 0 } yielding)
                     await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(yielding.Pause, cancellationToken).ConfigureAwait(false);
-                waiter ??= _driver.Contention.Join(contended?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From);
-                await waiter.Node.Value.WaitAsync(cancellationToken).ConfigureAwait(false);
+                waiter ??= _driver.Contention.Join(
+                    contended?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From, CreateChainedAttempt(transaction, cancellationToken));
+                if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chained)
+                    return new Revision(chained);
             }
         }
         finally
@@ -129,9 +133,10 @@ public sealed partial class Table<TKey, TValue>
     /// Runs the function once. An exception is captured instead of thrown, because stale data may have caused it. The caller rethrows it
     /// after the reads have been validated.
     /// </summary>
-    private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) Attempt(Action<TableTransaction<TKey, TValue>> function, uint conflicts)
+    private (TableState State, Proposal Proposal, ExceptionDispatchInfo? Error) Attempt(
+        Action<TableTransaction<TKey, TValue>> function, uint conflicts, TableState? pending = null)
     {
-        var state = TableState.Of(State);
+        var state = pending ?? TableState.Of(State);
         var transaction = new TableTransaction<TKey, TValue>(state, Codec, _maxBytes, _driver.Outbox);
         try
         {

@@ -246,9 +246,9 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
     /// <summary>Submits a transaction. The caller must have checked its size limits.</summary>
     /// <inheritdoc cref="TableWriter.SubmitAsync" path="/summary"/>
     internal ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken cancellationToken) =>
-        CommitAsync(proposal, timeout, _driver.HistoryDiscarded, cancellationToken);
+        CommitAsync(proposal, chain: null, timeout, _driver.HistoryDiscarded, cancellationToken);
 
-    private ValueTask<ulong?> CommitAsync(Proposal proposal, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
+    private ValueTask<ulong?> CommitAsync(Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
     {
         ThrowIfDisposed();
         cancellationToken.ThrowIfCancellationRequested();
@@ -256,8 +256,8 @@ public sealed partial class Table<TKey, TValue> : CollectionReader, IReadOnlyCol
 
         ValueTask<ulong?> Submit() => Instance.Group.Quota.AdmitAsync(
             TableCore.GrowthOf(proposal),
-            (Table: this, proposal, timeout, discarded, cancellationToken),
-            static call => call.Table._driver.Writer.SubmitAsync(call.proposal, call.timeout, call.discarded, call.cancellationToken),
+            (Table: this, proposal, chain, timeout, discarded, cancellationToken),
+            static call => call.Table._driver.Writer.SubmitAsync(call.proposal, call.chain, call.timeout, call.discarded, call.cancellationToken),
             static call => TableCore.GrowthOf(call.proposal, call.Table.Instance.Published.Items));
     }
 

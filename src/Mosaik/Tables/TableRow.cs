@@ -19,7 +19,11 @@ public sealed class TableRow<TKey, TValue>
     private object? _key, _value;
 
     // If isPrivate is true, the row decodes its own copy instead of using the node's shared cache, so the caller may modify the value.
-    internal TableRow(TableItem item, ValueCodec<TValue> values, bool isPrivate) => (Item, _values, _isPrivate) = (item, values, isPrivate);
+    internal TableRow(TableItem item, ValueCodec<TValue> values, bool isPrivate)
+    {
+        (Item, _values, _isPrivate) = (item, values, isPrivate);
+        (item as PendingItem)?.OnExposed();
+    }
 
     /// <summary>Gets the key.</summary>
     public TKey Key => _key is TKey key ? key
@@ -38,7 +42,7 @@ public sealed class TableRow<TKey, TValue>
     /// Gets the revision of the row's last write, for compare-and-swap. Inside a transaction, it is 0 for a row that the transaction has
     /// written but not yet committed.
     /// </summary>
-    public Revision Revision => new(Item.Revision);
+    public Revision Revision => new(Item is PendingItem pending ? pending.ReadRevision() : Item.Revision);
 
     /// <summary>Gets the time at which the row expires, or null if it has no time to live or is not committed yet.</summary>
     public DateTimeOffset? ExpiresAt => Item.ExpiresAt == 0 ? null : DateTimeOffset.FromUnixTimeMilliseconds(Item.ExpiresAt);

@@ -10,7 +10,7 @@ namespace Mosaik.Tables.Driver;
 /// results.
 /// </summary>
 /// <remarks>
-/// On one node, transactions that have conflicted on a key wait in a per-key queue and retry one at a time. Across nodes, the leader would
+/// On one node, transactions that have conflicted on a key wait in a per-key queue and retry together as a chain. Across nodes, the leader would
 /// always win, because it sees each commit first. Every node therefore watches the log for rejected transactions, and pauses its own
 /// transactions in favor of a transaction that has had more conflicts.
 /// </remarks>
@@ -21,7 +21,7 @@ internal sealed class Contention(GroupsContext context)
     private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(1), MaxPause = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<byte[], LinkedList<Completion>> _queues = new(KeyBytes.Comparer);
+    private readonly Dictionary<byte[], LinkedList<Waiter>> _queues = new(KeyBytes.Comparer);
     private readonly List<(ReadCondition Keys, uint Conflicts, TimeSpan Until)> _starving = [];
 
     public void OnRejected(Proposal proposal, ReadCondition condition, TimeSpan roundTrip)
@@ -65,32 +65,62 @@ internal sealed class Contention(GroupsContext context)
     /// Adds a transaction to a key's queue. The caller must call <see cref="Leave"/> afterwards. A transaction joins at most one queue,
     /// which rules out deadlocks.
     /// </summary>
-    public Waiter Join(byte[] key)
+    public Waiter Join(byte[] key, Func<TableState, Proposal?> attempt)
     {
         lock (_lock)
         {
             if (!_queues.TryGetValue(key, out var queue))
                 _queues[key] = queue = [];
-            var node = queue.AddLast(new Completion(context.Scheduler));
+            var waiter = new Waiter(key, attempt, context.Scheduler);
+            queue.AddLast(waiter.Node);
             if (queue.Count == 1)
-                node.Value.TrySetResult();
-            return new Waiter(key, node);
+                waiter.Turn.TrySetResult(null);
+            return waiter;
         }
+    }
+
+    /// <summary>Returns the transactions that could share a round with the first transaction in a queue.</summary>
+    public Waiter[] GetFollowers(Waiter first)
+    {
+        lock (_lock)
+            return [.. _queues[first.Key].Where(static waiter => !waiter.Turn.IsCompleted).Take(TransactionChain.MaxTransactions - 1)];
+    }
+
+    /// <summary>Keeps a transaction in its queue until <see cref="Leave"/> has been called one more time.</summary>
+    public void Retain(Waiter waiter)
+    {
+        lock (_lock)
+            waiter.References++;
     }
 
     public void Leave(Waiter waiter)
     {
         lock (_lock)
         {
+            if (--waiter.References > 0)
+                return;
             var queue = _queues[waiter.Key];
             queue.Remove(waiter.Node);
             if (queue.First is { } next)
-                next.Value.TrySetResult();
+                next.Value.Turn.TrySetResult(null);
             else
                 _queues.Remove(waiter.Key);
         }
     }
 
-    /// <summary>A transaction's entry in a key's queue. Its completion is signaled when the entry reaches the front.</summary>
-    internal sealed record Waiter(byte[] Key, LinkedListNode<Completion> Node);
+    /// <summary>A transaction's entry in a key's queue.</summary>
+    internal sealed class Waiter(byte[] key, Func<TableState, Proposal?> attempt, TaskScheduler scheduler)
+    {
+        public byte[] Key => key;
+
+        /// <summary>Runs the transaction's function on the pending state of a chain.</summary>
+        public Func<TableState, Proposal?> Attempt => attempt;
+
+        /// <summary>Completes with null when the entry reaches the front, or with a revision if a chain has committed the transaction.</summary>
+        public Completion<ulong?> Turn { get; } = new(scheduler);
+
+        public LinkedListNode<Waiter> Node => field ??= new(this);
+
+        public int References { get; set; } = 1;
+    }
 }

@@ -17,11 +17,12 @@ namespace Mosaik.Tables.Driver;
 /// </summary>
 internal sealed class TableWriter(TableDriver driver, CollectionInstance instance, GroupsContext context) : SessionDriver<byte[], Unit>(context)
 {
-    private const int BatchBytes = 256 * 1024;
+    public const int BatchBytes = 256 * 1024;
 
     private static readonly Proposal NoOp = new([], []);
 
     private CommandNumber _number;
+    private int _proposalCount;
     private Term _sentIn;
     private TimeSpan _renewAt;
     private bool _isRetrying, _needsLease;
@@ -48,11 +49,12 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     /// <summary>Submits a transaction. Returns null if it was rejected, 0 if it changed nothing, and otherwise its revision.</summary>
     /// <remarks>
     /// The caller must obtain <paramref name="discarded"/> from <see cref="TableDriver.HistoryDiscarded"/> before the transaction reads any row.
+    /// With a <paramref name="chain"/>, the chain's proposals are sent, and <paramref name="proposal"/> must list all their conditions and writes.
     /// </remarks>
-    public ValueTask<ulong?> SubmitAsync(Proposal proposal, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
+    public ValueTask<ulong?> SubmitAsync(Proposal proposal, TransactionChain? chain, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
     {
         var hasRevisions = Array.Exists(proposal.Conditions, static condition => condition.Revision > 0);
-        var call = new Call(proposal, Context.Scheduler, cancellationToken, hasRevisions ? discarded : default) { StartedAt = Context.Now, Timeout = timeout };
+        var call = new Call(proposal, chain, Context.Scheduler, cancellationToken, hasRevisions ? discarded : default) { StartedAt = Context.Now, Timeout = timeout };
         lock (Gate)
         {
             Calls.Add(call);
@@ -97,12 +99,17 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         lock (Gate)
         {
             (_number, _sentIn, _renewAt) = (number, Group.When.Status.Current.Core.Term, start + (TableLimits.Lease / 10));
-            for (long bytes = 0, rows = 0; Calls is { BatchCount: < TableLimits.BatchProposals, Next: { Proposal: var next } head }; Calls.TakeNext())
+            _proposalCount = 0;
+            for (long bytes = 0, rows = 0; Calls.Next is { Proposal: var next } head && _proposalCount + head.Proposals.Length <= TableLimits.BatchProposals;)
             {
                 (bytes, rows) = (bytes + next.CountBytes(), rows + next.CountRead() + next.Writes.Length);
                 if (Calls.BatchCount > 0 && (bytes > BatchBytes || rows > TableLimits.TransactionRows || clear is not null || ReferenceEquals(next, ClearAll)))
                     break;
                 clear = ReferenceEquals(next, ClearAll) ? head : null;
+                var taken = Calls.BatchCount;
+                Calls.TakeNext();
+                if (Calls.BatchCount > taken)
+                    (head.Position, _proposalCount) = (_proposalCount, _proposalCount + head.Proposals.Length);
             }
         }
 
@@ -116,7 +123,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
             lock (Gate)
             {
                 Calls.Postpone(start + RoundTrip);
-                Calls.Complete((call, i) => call.Outcome.TrySetResult(reply is null ? 0 : TableCore.OutcomeOf(reply, i)));
+                Calls.Complete((call, _) => call.Outcome.TrySetResult(reply is null ? 0 : call.ReadOutcome(reply)));
             }
         }
         catch (Exception error)
@@ -140,7 +147,10 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         lock (Gate)
         {
             _isRetrying = isRetry;
-            var proposals = Calls.Build(static call => call.Proposal, NoOp);
+            var proposals = new Proposal[_proposalCount];
+            Array.Fill(proposals, NoOp);
+            foreach (var live in Calls.Build<Call?>(static call => call, null))
+                live?.Proposals.CopyTo(proposals, live.Position);
             var batch = new TableCommand.Batch(_number, proposals);
             return proposals is [var only] && ReferenceEquals(only, ClearAll) ? new TableCommand.Clear()
                 : batch.HasJobs() ? new TableCommand.BatchWithJobs(_number, proposals)
@@ -161,9 +171,16 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         _ => error,
     };
 
-    private sealed class Call(Proposal proposal, TaskScheduler scheduler, CancellationToken token, CancellationToken discarded) : SessionRequest
+    private sealed class Call(Proposal proposal, TransactionChain? chain, TaskScheduler scheduler, CancellationToken token, CancellationToken discarded) : SessionRequest
     {
-        public Proposal Proposal => proposal;
+        public Proposal Proposal { get; } = proposal;
+
+        public TransactionChain? Chain { get; } = chain;
+
+        public Proposal[] Proposals { get; } = chain?.CreateProposals() ?? [proposal];
+
+        /// <summary>The index of the call's first proposal in the batch.</summary>
+        public int Position { get; set; }
 
         public CancellationToken Token => token;
 
@@ -172,5 +189,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         public override bool IsAnswered => Outcome.IsCompleted;
 
         public override bool IsCanceled => token.IsCancellationRequested || discarded.IsCancellationRequested;
+
+        public ulong? ReadOutcome(byte[] reply) => Chain is null ? TableCore.OutcomeOf(reply, Position) : Chain.Complete(reply, Position);
     }
 }

@@ -16,7 +16,7 @@ internal class TableItem : StoredItem
 {
     private readonly byte[] _data;
 
-    private TableItem(byte[] data, ulong revision) => (_data, Revision) = (data, revision);
+    protected TableItem(byte[] data, ulong revision) => (_data, Revision) = (data, revision);
 
     /// <summary>A copy of the fields, for a snapshot.</summary>
     public SavedRow Saved => new(KeyBytes.ToArray(), Bytes.ToArray(), Revision, ExpiresAt, Owner, Kind);
@@ -40,14 +40,7 @@ internal class TableItem : StoredItem
 
     private int SortKeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_data);
 
-    public static TableItem Of(SavedRow row)
-    {
-        var data = GC.AllocateUninitializedArray<byte>(sizeof(ushort) + row.SortKey.Length + row.Content.Length);
-        BinaryPrimitives.WriteUInt16LittleEndian(data, checked((ushort)row.SortKey.Length));
-        row.SortKey.CopyTo(data.AsSpan(sizeof(ushort)));
-        row.Content.CopyTo(data.AsSpan(sizeof(ushort) + row.SortKey.Length));
-        return Of(data, row.Revision, row.ExpiresAt, row.Owner, row.Kind);
-    }
+    public static TableItem Of(SavedRow row) => Of(Concatenate(row.SortKey, row.Content), row.Revision, row.ExpiresAt, row.Owner, row.Kind);
 
     public static byte[] ContentOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
@@ -61,6 +54,15 @@ internal class TableItem : StoredItem
 
     /// <summary>Returns a row with new metadata that shares this row's key and value bytes.</summary>
     public TableItem With(ulong revision, long expiresAt, ulong owner, TableChangeKind kind) => Of(_data, revision, expiresAt, owner, kind);
+
+    protected static byte[] Concatenate(byte[] sortKey, byte[] content)
+    {
+        var data = GC.AllocateUninitializedArray<byte>(sizeof(ushort) + sortKey.Length + content.Length);
+        BinaryPrimitives.WriteUInt16LittleEndian(data, checked((ushort)sortKey.Length));
+        sortKey.CopyTo(data.AsSpan(sizeof(ushort)));
+        content.CopyTo(data.AsSpan(sizeof(ushort) + sortKey.Length));
+        return data;
+    }
 
     private static TableItem Of(byte[] data, ulong revision, long expiresAt, ulong owner, TableChangeKind kind) =>
         (expiresAt, owner, kind) is (0, 0, TableChangeKind.Set) ? new TableItem(data, revision) : new Extended(data, revision, expiresAt, owner, kind);

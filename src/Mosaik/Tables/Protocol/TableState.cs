@@ -25,6 +25,9 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
     /// </summary>
     public static TableState Of(CollectionState state) => state as TableState ?? Initial;
 
+    /// <summary>Returns this state with other rows, for a transaction that reads uncommitted writes.</summary>
+    public TableState WithRows(Tree<StoredItem> pending) => new(Revision, pending, tombstones, horizon, epochs);
+
     /// <summary>
     /// Compares by reference, because every published table state contains a change. Comparing the rows would miss a change that only added
     /// a tombstone.
@@ -52,7 +55,10 @@ internal sealed class TableState(ulong revision, Tree<StoredItem> rows, Tree<Sto
         else
         {
             foreach (var tombstone in tombstones.Range(tombstones.PositionOf(new RowProbe(removalsAfter + 1, []), out _), tombstones.Count))
-                changes.Add((TableItem)tombstone);
+            {
+                if (!tombstone.KeyBytes.SequenceEqual(TransactionChain.GuardKey))
+                    changes.Add((TableItem)tombstone);
+            }
         }
 
         changes.Sort(static (one, other) => one.Revision != other.Revision ? one.Revision.CompareTo(other.Revision) : StoredItem.CompareKeys(one, other));

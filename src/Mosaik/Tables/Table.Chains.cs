@@ -1,0 +1,91 @@
+using Mosaik.Groups;
+using Mosaik.Tables.Driver;
+using Mosaik.Tables.Protocol;
+using Mosaik.Waiting;
+
+namespace Mosaik.Collections;
+
+/// <content>Commits the transactions that wait for a hot key together, as a <see cref="TransactionChain"/>.</content>
+public sealed partial class Table<TKey, TValue>
+{
+    /// <summary>
+    /// Returns a function with which the first transaction in a queue runs a waiting transaction, in the execution context of the waiting
+    /// caller. The function returns null if the transaction exceeds a limit or was canceled.
+    /// </summary>
+    private Func<TableState, Proposal?> CreateChainedAttempt(Action<TableTransaction<TKey, TValue>> function, CancellationToken cancellationToken)
+    {
+        var caller = ExecutionContext.Capture();
+        return state =>
+        {
+            Proposal? proposal = null;
+            try
+            {
+                if (caller is not null && !cancellationToken.IsCancellationRequested)
+                    ExecutionContext.Run(caller, _ => proposal = Attempt(function, conflicts: 0, state).Proposal, null);
+            }
+            catch (TableLimitException)
+            {
+                // The transaction runs again in its own turn, and its own caller then gets the exception.
+            }
+
+            return cancellationToken.IsCancellationRequested ? null : proposal;
+        };
+    }
+
+    /// <summary>Commits the first transaction in a queue, together with as many of the following transactions as possible.</summary>
+    private ValueTask<ulong?> CommitQueuedAsync(
+        Contention.Waiter first, TableState state, Proposal proposal, TimeSpan timeout, CancellationToken discarded, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        var chain = TransactionChain.Start(state, first.Key, proposal, Math.Min(_maxBytes, TableWriter.BatchBytes));
+        var followers = chain is null ? [] : _driver.Contention.GetFollowers(first)
+            .TakeWhile(waiter => waiter.Attempt(chain.GetPendingState()) is { } next && chain.TryAdd(next)).ToList();
+        if (chain is null || followers.Count == 0)
+            return CommitAsync(proposal, chain: null, timeout, discarded, cancellationToken);
+
+        // The queue must not advance before the outcome is known, even if the first caller cancels. A follower could otherwise commit twice.
+        _driver.Contention.Retain(first);
+        var outcome = new Completion<ulong?>(_context.Scheduler);
+        _ = CommitChainAsync(); // reports every exception to the callers
+        return outcome.WaitAsync(cancellationToken);
+
+        async Task CommitChainAsync()
+        {
+            try
+            {
+                outcome.TrySetResult(await CommitWithinQuotaAsync().ConfigureAwait(false));
+                for (var i = 0; i < followers.Count && chain.GetRevision(i + 1) is { } revision; i++)
+                    followers[i].Turn.TrySetResult(revision);
+            }
+            catch (Exception error)
+            {
+                outcome.TrySetException(error);
+                if (error is not (CollectionOfflineException { Outcome: OfflineOutcome.NotSubmitted } or QuotaExceededException or ObjectDisposedException))
+                    followers.ForEach(follower => follower.Turn.TrySetException(error));
+            }
+            finally
+            {
+                _driver.Contention.Leave(first);
+            }
+        }
+
+        async ValueTask<ulong?> CommitWithinQuotaAsync()
+        {
+            try
+            {
+                var links = chain.CreateProposals();
+                var total = new Proposal([.. links.SelectMany(static link => link.Conditions)], [.. links.SelectMany(static link => link.Writes)]);
+                var revision = await CommitAsync(total, chain, timeout, discarded, CancellationToken.None).ConfigureAwait(false);
+                if (revision is not null)
+                    _driver.Outbox.OnCommitted(total);
+                return revision;
+            }
+            catch (QuotaExceededException)
+            {
+                // The estimate for a chain counts the hot row once per transaction, so the first transaction alone may still fit.
+                followers.Clear();
+                return await CommitAsync(proposal, chain: null, timeout, discarded, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+}
