@@ -30,7 +30,8 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
 
     public GroupTime Time { get; } = new(context.Node, calendar is not null);
 
-    public TimeSpan NextDeadline => _checkedAt + IdleInterval;
+    /// <summary>The next multiple of the idle interval, so that all idle groups of a node share one timer wake-up.</summary>
+    public TimeSpan NextDeadline => new((((_checkedAt + BusyInterval).Ticks / IdleInterval.Ticks) + 1) * IdleInterval.Ticks);
 
     /// <summary>
     /// Requests the time from a newly connected member. The request precedes all Raft messages, so a new leader already has clock samples
@@ -57,6 +58,8 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
 
         _hasChanged = true;
         context.Loop.Wake();
+        if (bond.Pulse is { } pulse && pulse.Clock.Update(bond.Clock.Sample, QuorumClock.OffsetOf(Time.LocalTime, context.Now)))
+            pulse.WakeGroups();
     }
 
     /// <summary>
@@ -147,10 +150,12 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
 
     private ClockSample? Probe(BondConnection bond, long own)
     {
+        if (bond.Clock is not { } probe)
+            return null;
         bool isDue;
         ClockSample? sample;
         lock (_lock)
-            (isDue, sample) = (bond.Clock?.TakeRequest(own, context.Now) == true, bond.Clock?.Sample);
+            (isDue, sample) = bond.Pulse?.Clock.TakeRequest(probe, own, context.Now) ?? (probe.TakeRequest(own, context.Now), probe.Sample);
         if (isDue)
             Send(bond, ClockProbe.Request.ToArray());
         return sample;

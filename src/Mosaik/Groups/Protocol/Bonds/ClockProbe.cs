@@ -7,7 +7,7 @@ internal sealed class ClockProbe
 {
     private const byte RequestTag = 4, ResponseTag = 5;
 
-    private static readonly TimeSpan AgreeingInterval = TimeSpan.FromSeconds(15), DisagreeingInterval = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan AgreeingInterval = TimeSpan.FromSeconds(15), DisagreeingInterval = TimeSpan.FromSeconds(1);
 
     private TimeSpan? _sentAt;
     private bool _isInFlight;

@@ -1,3 +1,4 @@
+using Mosaik.Groups.Driver.Clocks;
 using Mosaik.Groups.Protocol.Bonds;
 using Mosaik.Networking.Driver.Sharing;
 
@@ -16,6 +17,8 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
     private long _acknowledgedAt = node.Now.Ticks;
 
     public SharedConnection Connection => connection;
+
+    public SharedClockSample Clock { get; } = new();
 
     public TimeSpan Interval => timing.HeartbeatInterval;
 
@@ -76,7 +79,9 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
     /// Wakes every group on this connection when the peer's port is found closed, which indicates a crash. Groups that the peer was leading
     /// can then elect a new leader.
     /// </summary>
-    public void OnPortClosed(object? sender, EventArgs e)
+    public void OnPortClosed(object? sender, EventArgs e) => WakeGroups();
+
+    public void WakeGroups()
     {
         foreach (var bond in ListBonds())
             bond.WakeGroup();
