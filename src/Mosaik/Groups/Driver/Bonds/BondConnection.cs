@@ -177,6 +177,8 @@ internal sealed partial class BondConnection
     /// </summary>
     public void Enqueue(SharedFrame frame, FrameKind kind)
     {
+        if (kind == FrameKind.RedundantResponse)
+            return;
         _heartbeat.OnQueued();
         switch (_queue.Add(frame, kind))
         {

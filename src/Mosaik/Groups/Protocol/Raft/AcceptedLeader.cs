@@ -9,6 +9,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// </summary>
 internal sealed class AcceptedLeader(GroupMember member, Term term)
 {
+    private (Response Response, TimeSpan At) _lastRequired;
+
     public GroupMember Member { get; } = member;
 
     public Term Term { get; } = term;
@@ -52,6 +54,9 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>The complete response to send once its entries are durable. So far, only the durable prefix has been acknowledged.</summary>
     public Response? DeferredResponse { get; set; }
 
+    /// <summary>Whether the leader has sent a message without <see cref="MessageTail.IsResponseOptional"/> since the last response.</summary>
+    public bool AwaitsResponse { get; set; }
+
     /// <summary>Queues <see cref="DeferredResponse"/> again after more entries have become durable.</summary>
     public void SendDeferredResponse() => Pending ??= DeferredResponse;
 
@@ -60,6 +65,18 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
 
     /// <summary>Clears the queued response once it has been sent.</summary>
     public void OnResponseSent() => Pending = null;
+
+    /// <summary>Returns whether the driver must send a response or may drop it.</summary>
+    /// <param name="response">The response, with the index that it reports.</param>
+    /// <param name="now">The current time.</param>
+    /// <param name="maxSilence">The time after which a repeated response is sent anyway, so that a slow fsync does not look like a failure.</param>
+    public FrameKind Classify(Response response, TimeSpan now, TimeSpan maxSilence)
+    {
+        if (!AwaitsResponse && response.Vote == Vote.Granted && response == _lastRequired.Response && now < _lastRequired.At + maxSilence)
+            return FrameKind.RedundantResponse;
+        (AwaitsResponse, _lastRequired) = (false, (response, now));
+        return FrameKind.Message;
+    }
 
     /// <summary>Stops following the leader. Releases the catch-up state to free its memory, because this object may be retained.</summary>
     public void End() => (CatchUp, IsVerified) = (null, false);

@@ -32,6 +32,7 @@ internal sealed partial class RaftCore
             _pending.ExtendCommandDeadlines(bond, 0, _step.Now + _settings.ForwardTimeout); // acks are delayed behind entries
         if (message.Tail.Round is { } round && round > leader.HighestRound)
             leader.HighestRound = round;
+        leader.AwaitsResponse |= !message.Tail.IsResponseOptional;
         if (State != RaftState.Running)
             return true;
         if (!Follow(leader, bond, message))
@@ -263,7 +264,9 @@ internal sealed partial class RaftCore
         {
             SnapshotBytes = response.To.IsExtended ? leader.CatchUp?.SnapshotBytes : null,
         };
-        _step.Send(response.To, RaftFrames.AppendEntriesResponse(_term, LimitToDurable(leader, response), response.Vote, tail));
+        var index = LimitToDurable(leader, response);
+        var kind = leader.Classify(response with { Index = index.Value }, _step.Now, _settings.ElectionTimeout / 10);
+        _step.Send(response.To, RaftFrames.AppendEntriesResponse(_term, index, response.Vote, tail), kind);
     }
 
     /// <summary>

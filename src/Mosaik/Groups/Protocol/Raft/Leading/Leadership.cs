@@ -73,6 +73,9 @@ internal sealed class Leadership
     // ensures that no uncommitted change from an earlier leader can still take effect.
     private bool IsConfigCommitted => _log.Committed.Term == _term && _log.Configs.LastIndex <= _log.Committed.Index.Value;
 
+    private bool IsMembershipStable => _settings.IsMajority && !_isTransferring && !_departure.IsAnyAnnounced
+        && _log.Committed.Index.Value > _log.Configs.LastIndex && _progress.IsComplete;
+
     /// <summary>Sends the first messages of the term.</summary>
     public void Begin()
     {
@@ -189,12 +192,14 @@ internal sealed class Leadership
             _calls.RejectWrites();
         if (_log.Configs.IsSealed)
             _calls.RejectWrites(OfflineReason.MigrationPending);
+        _replicator.IsOnlyReplicating = (_calls.Count > 0 || _replicator.HasUnannouncedCommit) && _reads.Count == 0 && IsMembershipStable;
         if (!_isTransferring && !_isDraining && _progress.AcceptsCommands)
             _calls.Append(_log, _replicator, _term);
         AdvanceCommit();
         NameSuccessor();
         if (_replicator.IsHeartbeatRequested || (!moreFollows && _replicator.HasUnannouncedCommit))
             _replicator.Heartbeat();
+        _replicator.IsOnlyReplicating = false;
         _reads.Answer(_progress);
         ReleaseLeavingMembers();
         return true;

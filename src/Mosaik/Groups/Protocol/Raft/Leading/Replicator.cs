@@ -29,6 +29,9 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     /// <summary>Whether a read or a voter replacement needs a new round of responses from the followers.</summary>
     public bool IsHeartbeatRequested => _isHeartbeatRequested;
 
+    /// <summary>Whether the next messages only replicate and commit entries, so that no read or membership change waits for their rounds.</summary>
+    public bool IsOnlyReplicating { get; set; }
+
     /// <summary>Requests a heartbeat at the end of the current event loop iteration, unless entries are broadcast first.</summary>
     public void RequestHeartbeat() => _isHeartbeatRequested = true;
 
@@ -133,6 +136,7 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
         {
             Successor = successor,
             BeginsQuiescence = beginsQuiescence,
+            IsResponseOptional = IsOnlyReplicating && !_isHeartbeatRequested,
             Side = entries.IsEmpty ? tieBreak.Describe() : null,
         };
         return RaftFrames.AppendEntries(term, settings.Self, previous, entries, bytes, log.Committed.Index, tail);

@@ -20,9 +20,10 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
     private const ulong TermType = 0x18;
     private const ulong QuiescenceType = 0x1a;
     private const ulong SnapshotBytesType = 0x24;
+    private const ulong OptionalResponseType = 0x26;
 
     /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>
-    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartitionSide.MaxLength + 2 + 10 + 2 + 2 + 10;
+    public const int MaxLength = 2 + UniqueId.Length + 2 + 10 + 2 + PeerId.Length + 1 + PartitionSide.MaxLength + 2 + 10 + 2 + 2 + 10 + 2;
 
     /// <summary>The target of a leadership transfer.</summary>
     public PeerId? Successor { get; init; }
@@ -38,6 +39,9 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 
     /// <summary>In the response of a member that is catching up, the number of snapshot bytes that it has received.</summary>
     public ulong? SnapshotBytes { get; init; }
+
+    /// <summary>Whether the leader needs a response only if the follower's durable index or vote has changed.</summary>
+    public bool IsResponseOptional { get; init; }
 
     public void Write(ref PostcardWriter writer)
     {
@@ -73,6 +77,12 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
 
         if (SnapshotBytes is { } snapshotBytes)
             WriteNumber(ref writer, SnapshotBytesType, snapshotBytes);
+
+        if (IsResponseOptional)
+        {
+            writer.WriteUInt64(OptionalResponseType);
+            writer.WriteBytes([]);
+        }
     }
 
     /// <summary>Reads the TLVs from the remaining bytes of a message.</summary>
@@ -142,6 +152,10 @@ internal readonly record struct MessageTail(UniqueId? Lineage, ulong? Round)
         else if (type == QuiescenceType)
         {
             tail = this with { BeginsQuiescence = true };
+        }
+        else if (type == OptionalResponseType)
+        {
+            tail = this with { IsResponseOptional = true };
         }
 
         return true;

@@ -33,6 +33,9 @@ internal enum FrameKind
     /// AppendEntries with entries. A congested bond may drop it (<see cref="FrameKinds.MayBeSkipped"/>), and the peer then catches up.
     /// </summary>
     Entries,
+
+    /// <summary>A response that repeats a recent response, and whose round the leader does not wait for. The driver drops it.</summary>
+    RedundantResponse,
 }
 
 /// <summary>The rules that depend on a <see cref="FrameKind"/>.</summary>
