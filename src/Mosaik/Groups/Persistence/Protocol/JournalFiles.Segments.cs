@@ -10,7 +10,8 @@ internal sealed partial class JournalFiles
     /// <summary>The name of the next segment while it is being preallocated.</summary>
     public const string PreallocatedName = "next" + TempExtension;
 
-    private const int ZeroChunkBytes = 1 << 20;
+    // Linux sizes a page cache unit (folio) like the write that creates it, and each later write and fsync visits all blocks of that unit.
+    private const int ZeroChunkBytes = 32 << 10;
     private const int BatchesInMean = 8;
 
     // The exponential moving average of the batch size, in bytes.
