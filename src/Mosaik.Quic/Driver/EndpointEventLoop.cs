@@ -55,6 +55,13 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     /// </summary>
     public bool IsTurnPending => _work.HasWork;
 
+    /// <summary>
+    /// How many continuations are likely to write soon. Internal loops that wait for a thread count like pending readers, so that the
+    /// messages of several busy groups share a packet.
+    /// </summary>
+    private int ExpectedWriters =>
+        Math.Max(Volatile.Read(ref _pendingReaders), ReferenceEquals(Scheduler, TaskScheduler.Default) ? NodeWorkItem.WaitingCount : 0);
+
     /// <summary>Acquires the lock if it is free.</summary>
     public bool TryEnter()
     {
@@ -92,7 +99,7 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     /// <summary>Releases the lock after a write of <paramref name="length"/> bytes.</summary>
     public void LeaveAfterWrite(int length)
     {
-        Leave(_policy.AfterWrite(Now, length, Volatile.Read(ref _pendingReaders), _work.HasWork));
+        Leave(_policy.AfterWrite(Now, length, ExpectedWriters, _work.HasWork));
         _policy.OnWriteFinished(_timer.Elapsed);
     }
 
@@ -213,7 +220,7 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
             return;
         if (ReferenceEquals(Scheduler, TaskScheduler.Default))
         {
-            _scheduled.Post(this, preferLocal: !SendSchedulingPolicy.ShouldQueueAfterReaders(Volatile.Read(ref _pendingReaders)));
+            _scheduled.Post(this, preferLocal: !SendSchedulingPolicy.ShouldQueueAfterReaders(ExpectedWriters));
             return;
         }
 

@@ -7,11 +7,16 @@ namespace Mosaik.Waiting;
 /// </summary>
 internal sealed class NodeWorkItem : IThreadPoolWorkItem
 {
+    private static int Occupied;
+
     private IThreadPoolWorkItem? _work;
     private int _postCount;
     private int _isWatched;
     private int _postCountAtLastCheck;
     private int _intervalsWaited;
+
+    /// <summary>The number of slots in the process whose work is waiting for a thread.</summary>
+    public static int WaitingCount => Volatile.Read(ref Occupied);
 
     /// <summary>
     /// Stores work in the slot and queues the slot. While the slot is occupied, only the same work may be posted again, and it still runs
@@ -21,6 +26,7 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
     {
         if (Interlocked.Exchange(ref _work, work) is not null)
             return;
+        Interlocked.Increment(ref Occupied);
         _postCount++;
         if (StarvationMonitor.IsStarved)
         {
@@ -34,7 +40,13 @@ internal sealed class NodeWorkItem : IThreadPoolWorkItem
     }
 
     /// <summary>Runs the work, unless another thread has taken it.</summary>
-    public void Execute() => Interlocked.Exchange(ref _work, null)?.Execute();
+    public void Execute()
+    {
+        if (Interlocked.Exchange(ref _work, null) is not { } work)
+            return;
+        Interlocked.Decrement(ref Occupied);
+        work.Execute();
+    }
 
     /// <summary>
     /// Called periodically by <see cref="StarvationMonitor"/>. Returns the number of check intervals for which the current work has been
