@@ -24,6 +24,23 @@ internal static class ContinuationChain
     [ThreadStatic]
     private static IPoolWork? Next;
 
+    [ThreadStatic]
+    private static bool IsHandingOff;
+
+    /// <summary>
+    /// Until the scope is disposed, the first internal loop that this thread wakes becomes the successor, which saves waking a pool thread.
+    /// The caller must not block in the scope, and must await or call <see cref="QueueNext"/> soon afterwards.
+    /// </summary>
+    public static HandOffScope BeginHandOff()
+    {
+        var scope = new HandOffScope(IsHandingOff);
+        IsHandingOff = true;
+        return scope;
+    }
+
+    /// <summary>Makes node work the successor if this thread is in a scope of <see cref="BeginHandOff"/>.</summary>
+    public static bool TryHandOff(IPoolWork work) => IsHandingOff && TryRunNext(work);
+
     /// <summary>Runs a continuation and its successors.</summary>
     public static void Run(IPoolWork work)
     {
@@ -89,5 +106,11 @@ internal static class ContinuationChain
         var work = Next;
         Next = null;
         return work;
+    }
+
+    /// <summary>Ends a hand-off when it is disposed.</summary>
+    public readonly ref struct HandOffScope(bool wasHandingOff)
+    {
+        public void Dispose() => IsHandingOff = wasHandingOff;
     }
 }

@@ -60,7 +60,7 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     /// <summary>Completes the wait with a result. The owner must complete or <see cref="Fail"/> each wait exactly once.</summary>
     internal void Succeed(T result)
     {
-        if (SetResult(result))
+        if (SetResult(result) && !(_isNodeWork && ContinuationChain.TryHandOff(this)))
             Post();
     }
 

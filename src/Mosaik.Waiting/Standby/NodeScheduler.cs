@@ -8,15 +8,19 @@ internal sealed class NodeScheduler : TaskScheduler
 {
     public static NodeScheduler Instance { get; } = new();
 
-    protected override void QueueTask(Task task) => new NodeWorkItem().Post(new Work(task), preferLocal: true);
+    protected override void QueueTask(Task task) => new Work(task).Queue();
 
     protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
 
     protected override IEnumerable<Task>? GetScheduledTasks() => null;
 
-    private sealed class Work(Task task) : IThreadPoolWorkItem
+    private sealed class Work(Task task) : IPoolWork
     {
-        public void Execute()
+        public void Queue() => new NodeWorkItem().Post(this, preferLocal: true);
+
+        public void Execute() => ContinuationChain.Run(this);
+
+        public void Run()
         {
             using var scope = NodeWork.Enter();
             Instance.TryExecuteTask(task);

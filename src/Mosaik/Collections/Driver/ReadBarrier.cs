@@ -86,6 +86,12 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
         }
     }
 
+    private ValueTask<QueryResultAt<Unit>> QueryAsync()
+    {
+        using var handOff = ContinuationChain.BeginHandOff();
+        return instance.Group.QueryAsync(default, Consistency.Strong, UntilAnswered);
+    }
+
     private async Task RunAsync()
     {
         while (TakeRound() is { } round)
@@ -93,7 +99,7 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
             Rounds++;
             try
             {
-                round.TrySetResult((await instance.Group.QueryAsync(default, Consistency.Strong, UntilAnswered).ConfigureAwait(false)).Position);
+                round.TrySetResult((await QueryAsync().ConfigureAwait(false)).Position);
             }
             catch (Exception error) when (error is MosaikException or ObjectDisposedException)
             {

@@ -6,6 +6,7 @@ using Mosaik.Groups.Persistence.Protocol;
 using Mosaik.Groups.Protocol.Histories;
 using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Groups.Quotas.Driver;
+using Mosaik.Waiting;
 
 namespace Mosaik.Groups.Driver;
 
@@ -77,6 +78,7 @@ internal sealed partial class GroupDriver
     {
         while (!_shutdown.ShouldStopLoop)
         {
+            ContinuationChain.QueueNext(); // a caller that the previous step has completed must not wait for the state machine
             var batch = Step();
             var hasWork = batch is null ? _loop.HasItems : Finish(batch);
             if (batch is not null && _membership.MustRestart)

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Mosaik.Groups.Protocol.Raft;
 using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol;
@@ -69,8 +70,10 @@ internal sealed class AgreedClock
         var stamped = new ReadOnlyMemory<byte>[commands.Length];
         for (var i = 0; i < stamped.Length; i++)
         {
-            var copy = commands[i].ToArray();
-            BinaryPrimitives.WriteInt64LittleEndian(copy, timestamp);
+            // With the kind byte in front, the copy becomes a log entry without being copied again.
+            byte[] entry = [(byte)EntryKind.Command, .. commands[i].Span];
+            var copy = entry.AsMemory(1);
+            BinaryPrimitives.WriteInt64LittleEndian(copy.Span, timestamp);
             stamped[i] = copy;
         }
 

@@ -79,7 +79,12 @@ internal sealed class GroupCalls
         || (core.Role == RaftRole.Leader && !_pacer.CanStartBatch(core.Committed.Index, _context.Now));
 
     /// <summary>Returns whether a call can be started or retried now.</summary>
-    public bool HasWork(bool isHeld) => Queue.HasWork(_isHeld = isHeld) || _retrier.HasWork || CanResubmit;
+    public bool HasWork(bool isHeld)
+    {
+        // A leader with at most one caller rarely gets a command during a round, so such a command wakes the loop instead of a timer.
+        _isHeld = isHeld && (_core.Role != RaftRole.Leader || _pending.Count > 1 || Queue.HasPendingCommand);
+        return Queue.HasWork(_isHeld) || _retrier.HasWork || CanResubmit;
+    }
 
     /// <summary>
     /// Returns a completion that is signaled at the end of a step once no calls are pending, or once the pending calls can no longer
@@ -220,7 +225,8 @@ internal sealed class GroupCalls
         var isInFlight = call.Mode == SubmitMode.Feed && completion.Assigned is { } range && range.End > status.Committed.Index;
         if (isInFlight)
             _fed.Appended(completion.Assigned!.Value.End, call.CommandCount, call.CommandBytes); // isInFlight implies an assigned range
-        call.Result.TrySetResult(completion);
+        using (ContinuationChain.BeginHandOff())
+            call.Result.TrySetResult(completion);
         return isInFlight ? null : call;
     }
 
@@ -237,6 +243,7 @@ internal sealed class GroupCalls
             return;
         if (!_pending.Remove(call))
             return;
+        using var handOff = ContinuationChain.BeginHandOff();
         if (completion.Outcome == QueryOutcome.Diverged)
             call.Fail(new GroupDivergedException(_context.GroupId, status.DivergedAt ?? status.Committed));
         else

@@ -28,7 +28,7 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     private static readonly TimeSpan HealthyAfter = TimeSpan.FromSeconds(10);
 
     // Sorted, so that the order of effects does not depend on hash codes.
-    private readonly SortedDictionary<PeerId, Peer> _peers = [];
+    private readonly SortedList<PeerId, Peer> _peers = [];
     private List<BondEffect> _effects = [];
     private long _lastDial;
 
@@ -48,9 +48,9 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
         get
         {
             TimeSpan? next = null;
-            foreach (var peer in _peers.Values)
+            for (var i = 0; i < _peers.Count; i++) // an enumerator would allocate in every iteration of the group's event loop
             {
-                if (peer.Phase is DialPhase.Delayed or DialPhase.Backoff && !(next <= peer.Until))
+                if (_peers.GetValueAtIndex(i) is { Phase: DialPhase.Delayed or DialPhase.Backoff } peer && !(next <= peer.Until))
                     next = peer.Until;
             }
 
@@ -103,6 +103,8 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     /// <summary>Starts the dials that are due.</summary>
     public void Advance(TimeSpan now)
     {
+        if (!(NextDeadline <= now))
+            return;
         foreach (var (peer, state) in _peers)
         {
             if (state.Phase is DialPhase.Delayed or DialPhase.Backoff && state.Until <= now)

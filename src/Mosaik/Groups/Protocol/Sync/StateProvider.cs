@@ -25,6 +25,8 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
         get
         {
             var next = _requests.NextDeadline;
+            if (_transfers.Count == 0)
+                return next;
             foreach (var transfer in _transfers.Values)
                 next = transfer.Until < next ? transfer.Until : next;
             return next;
@@ -72,6 +74,8 @@ internal sealed class StateProvider(ISyncHost host, IStateStore store, RetainedT
     {
         if (_requests.TryNext(out var requester, out var id))
             Continue(requester, id);
+        if (_transfers.Count == 0)
+            return;
         foreach (var peer in _transfers.Where(t => t.Value.Until <= now).Select(static t => t.Key).ToArray())
             End(peer);
     }

@@ -88,6 +88,7 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
         var sending = Task.CompletedTask;
         while (!IsClosed)
         {
+            ContinuationChain.QueueNext();
             var next = Advance();
             bool isDue;
             lock (Gate)
@@ -98,7 +99,11 @@ internal abstract class SessionDriver<TCommand, TResult>(GroupsContext context)
             }
 
             if (isDue)
+            {
+                using var handOff = ContinuationChain.BeginHandOff();
                 sending = SendBatchAsync();
+            }
+
             var wait = next == TimeSpan.MaxValue ? Timeout.InfiniteTimeSpan : Max(next - context.Now, TimeSpan.Zero);
             await Signal.WaitAsync(context.Policy.LimitWait(wait)).ConfigureAwait(false);
         }
