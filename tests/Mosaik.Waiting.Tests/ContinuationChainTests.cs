@@ -36,6 +36,41 @@ public sealed class ContinuationChainTests
     }
 
     [Fact]
+    public async Task A_hand_off_passes_the_thread_to_node_work_but_never_to_application_code()
+    {
+        var (start, application, node, hasReturned) = (new Signal(), new Signal(), new Signal(), false);
+        using var applicationRan = new ManualResetEventSlim();
+        var (calling, looping, waking) = (CallAsync(), LoopAsync(), WakeAsync());
+        start.Set();
+        Assert.Equal((await waking, true), await looping.WaitAsync(BusyMachine.Timeout));
+        await calling;
+
+        async Task CallAsync()
+        {
+            await application.WaitAsync().ConfigureAwait(false);
+            applicationRan.Set();
+        }
+
+        async Task<(int Thread, bool AfterWaker)> LoopAsync()
+        {
+            using var scope = NodeWork.Enter();
+            await node.WaitAsync().ConfigureAwait(false);
+            return (Environment.CurrentManagedThreadId, hasReturned);
+        }
+
+        async Task<int> WakeAsync()
+        {
+            await start.WaitAsync().ConfigureAwait(false);
+            using var handOff = ContinuationChain.BeginHandOff();
+            application.Set();
+            node.Set();
+            Assert.True(applicationRan.Wait(BusyMachine.Timeout));
+            hasReturned = true;
+            return Environment.CurrentManagedThreadId;
+        }
+    }
+
+    [Fact]
     public async Task A_chain_of_readers_shares_a_thread_and_continues_on_the_pool_beyond_its_bound()
     {
         Mailbox<int>[] boxes = [.. Enumerable.Range(0, 20).Select(static _ => new Mailbox<int>(1))];
