@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Globalization;
 using System.Runtime;
 
 namespace Mosaik.Bench.Contracts;
@@ -12,6 +13,10 @@ public sealed class JitWarmUp
     private static readonly TimeSpan IdlePeriod = TimeSpan.FromMilliseconds(400);
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(6);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>The longest warm-up of <see cref="RepeatUntilIdleAsync"/>. MOSAIK_BENCH_WARM_UP sets it in seconds.</summary>
+    public static readonly TimeSpan RepeatTimeout =
+        TimeSpan.FromSeconds(int.Parse(Environment.GetEnvironmentVariable("MOSAIK_BENCH_WARM_UP") ?? "40", CultureInfo.InvariantCulture));
 
     private readonly long _start = Stopwatch.GetTimestamp();
     private long _compiledMethods = -1;
@@ -27,14 +32,14 @@ public sealed class JitWarmUp
     }
 
     /// <summary>
-    /// Repeats one second of work until the JIT is nearly idle in two consecutive seconds, for at most 40 s. This is needed when there are
+    /// Repeats one second of work until the JIT is nearly idle in two consecutive seconds, or until the timeout. This is needed when there are
     /// more processes than cores, because their JIT compilers compete for the CPU for many seconds.
     /// </summary>
     /// <param name="workAsync">Runs the requested measurement and returns its resource usage.</param>
     public static async Task RepeatUntilIdleAsync(Func<MeasureRequest, Task<Resources>> workAsync)
     {
         ArgumentNullException.ThrowIfNull(workAsync);
-        for (var (seconds, idleSeconds) = (0, 0); seconds < 40 && idleSeconds < 2; seconds++)
+        for (var (start, idleSeconds) = (Stopwatch.GetTimestamp(), 0); Stopwatch.GetElapsedTime(start) < RepeatTimeout && idleSeconds < 2;)
             idleSeconds = (await workAsync(new MeasureRequest(0, 1, 0))).CompilerSeconds < 0.05 ? idleSeconds + 1 : 0;
     }
 

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Mosaik.Bench.Contracts;
 
 namespace Mosaik.Bench.Results;
 
@@ -30,6 +31,8 @@ internal sealed record EnvLine(
     public string Kind => "env";
 
     public int Schema => Lines.Schema;
+
+    public double MaxWarmUpSeconds => JitWarmUp.RepeatTimeout.TotalSeconds;
 }
 
 internal sealed record FloorLine(

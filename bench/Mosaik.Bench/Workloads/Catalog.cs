@@ -15,7 +15,7 @@ using Mosaik.Bench.Workloads.Web;
 
 namespace Mosaik.Bench.Workloads;
 
-/// <summary>Lists all benchmarks, with their target ratios to the compared systems (peers). bench/README.md describes them by id.</summary>
+/// <summary>Lists all benchmarks, with their target ratios to the compared systems (peers). The manual describes them by id.</summary>
 internal static class Catalog
 {
     private const double MegaByte = 1e6;

@@ -10,9 +10,6 @@ internal sealed class IdleSide(int count, string operation, int maps) : IWorkloa
 {
     public const string Unit = "% of a core";
 
-    // Tiered compilation recompiles a method after 30 and after 60 calls. Heartbeat code needs half a minute to get there.
-    private const double SettleSeconds = 50;
-
     // The mean time between two announcements of a node.
     private const double WindowSeconds = 15;
 
@@ -31,7 +28,8 @@ internal sealed class IdleSide(int count, string operation, int maps) : IWorkloa
 
     public async ValueTask<Sample> RunAsync(RunPlan plan)
     {
-        await MeasureAsync(SettleSeconds);
+        // Tiered compilation recompiles a method after 30 and after 60 calls. Heartbeat code needs half a minute to get there.
+        await MeasureAsync(JitWarmUp.RepeatTimeout.TotalSeconds);
         var measured = await MeasureAsync(WindowSeconds);
         return new Sample(measured.Average(static m => 100 * m.Resources.CpuSeconds / m.Seconds), Unit, IsHigherBetter: false, count, WindowSeconds)
         {
