@@ -41,8 +41,8 @@ public sealed class MessageCountTests : IDisposable
         var minute = TimeSpan.FromMinutes(1);
         var pulses = (long)(6 * (minute / tables[0].Shared.Group.Options.Consensus.HeartbeatInterval));
 
-        // In each of the six directions, four probes and their responses are due.
-        Assert.InRange(await CountAsync(async () => await _world.DelayAsync(minute)) - pulses, 30, 70);
+        // Shared probes need 48 messages, and probes per table would need 480. Each table also carries about 24 peer entry announcements.
+        Assert.InRange(await CountAsync(async () => await _world.DelayAsync(minute)) - pulses, 48, 350);
     });
 
     private static async Task<long> CountAsync(Func<Task> work)
