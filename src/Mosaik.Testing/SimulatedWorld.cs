@@ -98,6 +98,8 @@ public sealed class SimulatedWorld : IDisposable
                 DhtNodes = [],
                 Relay = RelayMode.Disabled,
                 RelayOnly = false,
+                Backup = IsCloudUrl(options.Backup) ? null : options.Backup,
+                RestoreFrom = IsCloudUrl(options.RestoreFrom) ? null : options.RestoreFrom,
             },
             cancellationToken).ConfigureAwait(true);
         _nodes.Add(node);
@@ -105,6 +107,9 @@ public sealed class SimulatedWorld : IDisposable
             _nodesWithCustomClock.Add(node);
         return node;
     }
+
+    private static bool IsCloudUrl(string? url) =>
+        url is not null && url.Contains("://", StringComparison.Ordinal) && !url.Contains("file://", StringComparison.OrdinalIgnoreCase);
 
     private TimeProvider SelectClock(TimeProvider? customClock) =>
         customClock is not null && customClock != Time && (customClock.GetTimestamp(), customClock.TimestampFrequency) == (Time.GetTimestamp(), Time.TimestampFrequency)

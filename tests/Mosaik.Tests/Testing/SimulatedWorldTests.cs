@@ -98,6 +98,23 @@ public sealed class SimulatedWorldTests
     }
 
     [Fact]
+    public void A_node_does_not_open_a_cloud_backup()
+    {
+        const string Url = "s3://bucket/bank";
+        using var world = new SimulatedWorld();
+        world.Run(async () =>
+        {
+            var node = await world.StartAsync("bank", new NetworkOptions
+            {
+                Backup = Url,
+                RestoreFrom = Url,
+                AdjustBackup = static _ => throw new InvalidOperationException("The node is about to open the store."),
+            });
+            Assert.Null(node.Groups.Context.Backup);
+        });
+    }
+
+    [Fact]
     public void A_node_that_starts_while_others_are_cut_off_does_not_reach_them()
     {
         using var world = new SimulatedWorld();
