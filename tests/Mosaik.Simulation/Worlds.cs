@@ -35,7 +35,7 @@ internal static class Worlds
         new QuicWorldKind(hasRelay: true), new DeploymentsWorldKind(), new ReleasesWorldKind(), new MergeRacesWorldKind(), new RivalBootstrapsWorldKind(),
         new OutboxWorldKind(hasNodes: false), new OutboxWorldKind(hasNodes: true),
         new DisastersWorldKind(), new DeploymentsWorldKind(stopsOnlyHolder: true), new HealthWorldKind(),
-        FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World,
+        FaultyStoreScenario.World, RestoreScenarios.World, RollbackScenarios.World, BackupIncidentScenarios.World,
         LevelScenarios.World, HistoryScenarios.World, ClusterIdScenarios.World, EvidenceScenarios.World, SelectionWorldKind.Choices, SelectionWorldKind.SilentVoter];
 
     private static readonly IWorld[] Variants =

@@ -15,7 +15,7 @@ internal static class RollbackScenarios
 
     public static IWorld World { get; } = new BackupWorldKind(
         "rollbacks", "a running cluster is restored to earlier times, while the store or the restoring node fails",
-        RollBackAndUndoAsync, RollBackSingleVoterAsync, FailDuringDownloadAsync, RefuseUnsafeRequestsAsync, RejectDiscardedRevisionAsync);
+        RollBackAndUndoAsync, RollBackSingleVoterAsync, FailDuringDownloadAsync, RefuseUnsafeRequestsAsync, RejectDiscardedRevisionAsync, RollBackWhileRetentionFailsAsync);
 
     private static async Task RollBackAndUndoAsync(BackupWorld world)
     {
@@ -82,6 +82,7 @@ internal static class RollbackScenarios
         var point = await WritePointAsync(world, cluster);
         var (leader, client, report) = Connect(cluster);
         Expect("future", await client.RestoreAsync(report, point.Time.AddHours(1), default));
+        Expect("precedes the start", await client.RestoreAsync(report, point.Time.AddYears(-1), default));
 
         var damaged = world.Store.Objects.First(static item => item.Key.Contains("/log/", StringComparison.Ordinal)).Value;
         damaged[^1] ^= 1;
@@ -120,6 +121,17 @@ internal static class RollbackScenarios
             world.Require(await feed.MoveNextAsync() && feed.Current.Kind == TableChangeKind.Reset, Unique, "a discarded checkpoint is accepted");
             discarded = revision;
         }
+    }
+
+    private static async Task RollBackWhileRetentionFailsAsync(BackupWorld world)
+    {
+        (world.Retention, world.Store.RejectsDeletions) = (TimeSpan.FromSeconds(12), true);
+        var cluster = await world.DeployAsync();
+        var point = new Point(await world.WriteAsync(cluster, count: 10, interval: 3), world.Time.GetUtcNow());
+        await world.WriteAsync(cluster);
+        var isReported = cluster.Exists(static pod => pod.Reports("backup-check"));
+        await RollBackAsync(world, cluster, point);
+        world.Require(isReported, "a failing backup is reported", "the rejected deletions are not reported");
     }
 
     private static async Task<Point> WritePointAsync(BackupWorld world, List<BackupPod> cluster)

@@ -19,6 +19,8 @@ internal sealed class SimulatedStore(TimeProvider time, RandomSource random) : B
     /// <summary>Makes the requests for the accepted names fail without any effect.</summary>
     public Func<string, bool> IsDown { get; set; } = static _ => false;
 
+    public bool RejectsDeletions { get; set; }
+
     public int Writes { get; private set; }
 
     public int Deletions { get; private set; }
@@ -51,7 +53,7 @@ internal sealed class SimulatedStore(TimeProvider time, RandomSource random) : B
     public override Task DeleteAsync(string name, CancellationToken cancellationToken)
     {
         Deletions++;
-        return RunAsync(name, () => Objects.Remove(name));
+        return RunAsync(name, () => RejectsDeletions ? throw new UnauthorizedAccessException() : Objects.Remove(name));
     }
 
     public override void Dispose()

@@ -36,7 +36,11 @@ internal sealed partial class GroupDriver
     /// this member's vote. Later calls wait for the same operation.
     /// </summary>
     /// <param name="timeout">The maximum time to wait for a standby voter.</param>
-    public Task HandOverVoteAsync(TimeSpan timeout) => _shutdown.BeginVoteHandover(() => DrainAndWaitAsync(timeout));
+    public Task HandOverVoteAsync(TimeSpan timeout)
+    {
+        Backup?.IsStopping = true;
+        return _shutdown.BeginVoteHandover(() => DrainAndWaitAsync(timeout));
+    }
 
     /// <summary>Transfers leadership and stays in the group. Returns whether this node is not the leader afterwards.</summary>
     public async Task<bool> StepDownAsync()

@@ -94,12 +94,29 @@ internal sealed partial class BackupReader(BackupClient client)
         }
     }
 
+    /// <summary>Whether a snapshot has an intact manifest and all of its chunks. The method does not read the chunks.</summary>
+    public async Task<bool> HasAllChunksAsync(SnapshotName snapshot, CancellationToken cancellationToken)
+    {
+        var (_, body) = await client.ReadAsync(snapshot.Manifest, cancellationToken).ConfigureAwait(false);
+        if (body is null || SnapshotManifest.Decode(body.Bytes.Span) is not { } manifest)
+            return false;
+        var expected = Enumerable.Range(0, manifest.Chunks).Select(snapshot.GetChunk).ToHashSet(StringComparer.Ordinal);
+        var found = await client.ListAsync(
+            snapshot.Epoch.ChunkPrefix, item => expected.Contains(item.Name) ? item.Name : null, (_, count) => count == expected.Count, cancellationToken).ConfigureAwait(false);
+        return found.Count == expected.Count;
+    }
+
     /// <summary>Throws if the cluster from which an epoch was restored has kept writing, so that the backup has two current histories.</summary>
     public async Task CheckForSecondWriterAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
     {
-        if (epoch.Record.History.IsUnconfirmedRestore && index.Epochs.FindLast(other => other.Name.Number < epoch.Name.Number) is { } replaced
-            && await FindEndAsync(index, replaced.Name, cancellationToken).ConfigureAwait(false) is { } end && end.Chain.EndTime > epoch.Record.Time + MaxOverlapMs)
+        // The copy may have been restored, recovered or rolled back again, so any epoch before the last restore can be the original.
+        var lastRestore = index.Epochs.FindLastIndex(other => other.Name.Number <= epoch.Name.Number && other.Record.History.IsUnconfirmedRestore);
+        foreach (var replaced in index.Epochs.Take(lastRestore))
         {
+            var newest = await ListLogsAsync(replaced.Name, ulong.MaxValue, cancellationToken).ConfigureAwait(false);
+            var lastWrite = Math.Max(newest is [var log] ? log.LastTime : 0, index.FindLatestSnapshot(replaced.Name)?.Time ?? 0);
+            if (lastWrite <= epoch.Record.Time + MaxOverlapMs)
+                continue;
             throw new BackupException(
                 BackupProblem.Conflict,
                 $"two clusters have written to the backup since {BackupLocation.FormatTime(epoch.Record.Time)}; give one of them another Mosaik:Backup, and "
@@ -139,13 +156,14 @@ internal sealed partial class BackupReader(BackupClient client)
                 throw BackupException.Damaged($"a snapshot below {later.Name.IndexPrefix} is missing", index.GetUsableTimeBefore(later.Record.Time));
         }
 
-        var (point, _, hole) = await PlanFromAsync(
-            index, snapshot, await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+        var stored = await ListLogsAsync(snapshot.Epoch, snapshot.Index, cancellationToken).ConfigureAwait(false);
+        var (point, end, hole) = await PlanFromAsync(index, snapshot, stored, cancellationToken).ConfigureAwait(false);
         await CheckForSecondWriterAsync(index, point.Epoch, cancellationToken).ConfigureAwait(false);
         if (hole is not null && limit > point.Time)
             throw hole;
         LogName[] needed = [.. point.Logs.TakeWhile(log => log.FirstTime <= limit)];
-        return point with { Time = Math.Min(limit, needed.Select(static log => log.LastTime).Append(snapshot.Time).Max()), Logs = needed };
+        var isInGap = limit > point.Time && end < (index.FindNextInEpoch(snapshot)?.Index ?? stored.LastOrDefault()?.Last);
+        return point with { Time = Math.Min(limit, needed.Select(static log => log.LastTime).Append(snapshot.Time).Max()), Logs = needed, PrecedesGap = isInGap };
     }
 
     private static RestorePoint PlanEmptyStart(BackupIndex index, long limit)

@@ -49,6 +49,12 @@ internal sealed class GroupBackup : IAsyncDisposable
 
     public bool HasLeader { get; private set; }
 
+    /// <summary>Whether a graceful stop has begun. All replicas may be stopping, so this node cannot leave its writes to the next leader.</summary>
+    public bool IsStopping { get; set; }
+
+    /// <summary>A snapshot that lacks a chunk in the store, and that the next uploader must therefore replace.</summary>
+    public SnapshotName? DamagedSnapshot { get; set; }
+
     /// <summary>Whether a migration is still filling the group. The backup waits, so that no restore point has only some of the items.</summary>
     public Func<bool> IsIncomplete { get; set; } = static () => false;
 
@@ -126,6 +132,7 @@ internal sealed class GroupBackup : IAsyncDisposable
                 Lag = Context.Now - uploader.BehindSince ?? TimeSpan.Zero,
                 LastUpload = LastUploadTime is > 0 and var time ? DateTimeOffset.FromUnixTimeMilliseconds(time) : null,
                 Error = error?.Message,
+                CheckError = uploader.CheckError?.Message,
                 IsConflict = error?.Problem == BackupProblem.Conflict,
             };
         }

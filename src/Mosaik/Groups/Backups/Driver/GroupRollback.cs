@@ -46,6 +46,10 @@ internal sealed partial class GroupRollback(GroupBackup group)
         var point = await reader.FindAsync(group.Folder, time, cancellationToken).ConfigureAwait(false);
         Require(status.History is { } history && point?.Index.FindEpoch(history) is not null, "the backup does not contain its current history yet; try again");
         Require(point?.Snapshot is not null || !IsMigrationTarget, "the time precedes its migration; choose a later time, or use Mosaik:RestoreFrom");
+
+        // A mistyped year must not restore every group to the empty state before its first write.
+        if (point?.Snapshot is null && await reader.ReadOwnerAsync(cancellationToken).ConfigureAwait(false) is { } owner)
+            Require(time.ToUnixTimeMilliseconds() >= owner.Time, $"the time precedes the start of the backup at {BackupLocation.FormatTime(owner.Time)}; choose a later time");
         var conflict = group.Context.Layouts?.FindBackupConflict(point?.Snapshot?.Manifest.Layout);
         return conflict is null ? new RollbackPlan(point, null) : throw new BackupException(BackupProblem.Mismatch, conflict);
     }

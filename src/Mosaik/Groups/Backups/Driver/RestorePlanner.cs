@@ -32,10 +32,8 @@ internal sealed class RestorePlanner(GroupBackup group)
         {
             AdoptCluster(owner);
             var isLatest = setting.Digest == group.Node.Settings.Backup?.Digest;
-            return await FindAsync(destination, null, stop).ConfigureAwait(false) with
-            {
-                Deviation = isLatest ? null : "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead",
-            };
+            var latest = await FindAsync(destination, null, stop).ConfigureAwait(false);
+            return isLatest ? latest : latest with { Deviation = "the setting had been applied before, so the latest state in Mosaik:Backup was restored instead" };
         }
 
         var origin = await source.ReadOwnerAsync(stop).ConfigureAwait(false)
@@ -68,7 +66,7 @@ internal sealed class RestorePlanner(GroupBackup group)
     private async Task<RestorePlan> FindAsync(BackupReader reader, DateTimeOffset? time, CancellationToken stop)
     {
         if (await reader.FindAsync(group.Folder, time, stop).ConfigureAwait(false) is { } point)
-            return new RestorePlan((reader, point), null);
+            return new RestorePlan((reader, point), point.PrecedesGap ? $"the backup has a gap, so the state of {BackupLocation.FormatTime(point.Time)} was restored" : null);
         await RefuseOtherDefinitionAsync(reader, stop).ConfigureAwait(false);
         return new RestorePlan(null, "the backup contains no write to them, so they started empty");
     }

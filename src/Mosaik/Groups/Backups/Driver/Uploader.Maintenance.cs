@@ -12,6 +12,9 @@ internal sealed partial class Uploader
     private volatile BackupException? _maintenanceError;
     private bool _hasDiverged;
 
+    /// <summary>The reason why the periodic check or the retention has failed at least twice in a row, or null.</summary>
+    public BackupException? CheckError { get; private set; }
+
     private async Task MaintainAsync(EpochName epoch, CancellationToken stop)
     {
         var retentionInterval = TimeMath.Min(RetentionInterval, _group.Node.Settings.Retention / 4);
@@ -27,10 +30,11 @@ internal sealed partial class Uploader
             {
                 await CheckDestinationAsync(reader, epoch, restorable, isRetentionDue, stop).ConfigureAwait(false);
                 (checkedIndex, retentionAt) = (restorable, isRetentionDue ? Now + retentionInterval : retentionAt);
-                _maintenanceError = null;
+                CheckError = _maintenanceError = null;
             }
             catch (BackupException error)
             {
+                CheckError = _maintenanceError is null ? null : error;
                 _group.LogFailure(_maintenanceError = error);
             }
         }
@@ -43,6 +47,10 @@ internal sealed partial class Uploader
         var end = await reader.FindEndAsync(index, expected, stop).ConfigureAwait(false);
         var isIntact = restorable == 0
             || (end is var (snapshot, chain) && chain.End >= restorable && await TryMatchLastEntryAsync(reader.Client, snapshot, chain, stop).ConfigureAwait(false));
+
+        // Listing the chunks can take many requests, so the chunks are checked only as often as retention runs.
+        if (isIntact && appliesRetention && end?.Snapshot is { } latest && !await reader.HasAllChunksAsync(latest, stop).ConfigureAwait(false))
+            (_group.DamagedSnapshot, isIntact) = (latest, false);
         if (epoch.Name != expected || !isIntact)
         {
             Cancel(); // the next uploader starts from what the store really has

@@ -51,8 +51,8 @@ internal sealed partial class Uploader
     /// <summary>Whether the uploader captures no more entries.</summary>
     public bool IsClosed => _isClosed;
 
-    /// <summary>The reason why uploads, or the periodic check of the destination, currently fail.</summary>
-    public BackupException? Error => _error ?? _maintenanceError;
+    /// <summary>The reason why uploads currently fail, or the problem that the periodic check has found in the destination.</summary>
+    public BackupException? Error => _error ?? (_maintenanceError is { IsTransient: false } problem ? problem : null);
 
     /// <inheritdoc cref="UploadCore.BehindSince"/>
     public TimeSpan? BehindSince => UseCore(static core => core.BehindSince);
@@ -165,8 +165,8 @@ internal sealed partial class Uploader
             || !await TryMatchLastEntryAsync(_store.Client, snapshot, chain, stop).ConfigureAwait(false))
             return;
 
-        // A null layout forces a snapshot, after which the latest restore point no longer needs the previous key.
-        _lastSnapshot = (snapshot.Time, body.UsesCurrentKey ? manifest.Layout : null);
+        // A null layout forces a snapshot, after which the latest restore point needs neither the previous key nor a lost chunk.
+        _lastSnapshot = (snapshot.Time, body.UsesCurrentKey && snapshot != _group.DamagedSnapshot ? manifest.Layout : null);
         await RunOnLoopAsync(() => UseCore(core => core.Resume(snapshot, manifest.Bytes, chain, _group.Parts.Log, Now))).ConfigureAwait(false);
     }
 
@@ -234,11 +234,11 @@ internal sealed partial class Uploader
         _group.LastUploadTime = _group.Node.Time;
     }
 
-    /// <summary>Reports a failure, and returns whether to keep trying. A former leader keeps trying only while the group has no leader.</summary>
+    /// <summary>Reports a failure, and returns whether to keep trying. A former leader gives up if it can rely on a successor.</summary>
     private bool OnFailure(BackupException error)
     {
         _group.LogFailure(_error = error);
-        return !_isCanceled && !(_isClosed && _group.HasLeader);
+        return !_isCanceled && (!_isClosed || !_group.HasLeader || (_group.IsStopping && error.IsTransient));
     }
 
     private async Task RunOnLoopAsync(Action action)

@@ -31,6 +31,14 @@ internal static class BackupFindings
                 "A restore may not return the data of this cluster.", "Give each cluster its own Mosaik:Backup.");
         }
 
+        if (Describe(groups.Except(lagging).Select(static group => (group.Name, group.IsConflict ? null : group.CheckError))) is { } failure)
+        {
+            yield return new Finding(
+                "backup-check", FindingLevel.Degraded, "The periodic check of the backup fails.", failure,
+                "A restore may fail, and expired objects are not deleted.",
+                "Check log event 9200, and allow the replicas to read, list and delete. If an object is damaged, set Mosaik:Backup to an empty destination.");
+        }
+
         if (Describe(groups.Select(static group => (group.Name, group.Exclusion))) is { } exclusion)
         {
             yield return new Finding(

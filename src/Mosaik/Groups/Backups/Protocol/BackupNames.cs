@@ -52,6 +52,8 @@ internal sealed record EpochName(string Folder, ulong Number, string History)
 
     public string DataPrefix => string.Create(CultureInfo.InvariantCulture, $"{BackupNames.GetDataPrefix(Folder)}{Number:x8}-{History}/");
 
+    public string ChunkPrefix => DataPrefix + "state/";
+
     public string LogPrefix => DataPrefix + "log/";
 }
 
@@ -63,7 +65,7 @@ internal sealed record SnapshotName(EpochName Epoch, ulong Index, long Time, ulo
     /// <summary>The marker that makes this snapshot the oldest restore point.</summary>
     public string FloorMarker => string.Create(CultureInfo.InvariantCulture, $"{Epoch.IndexPrefix}floor-{Index:x16}");
 
-    public string GetChunk(int number) => string.Create(CultureInfo.InvariantCulture, $"{Epoch.DataPrefix}state/{Index:x16}-{Nonce:x16}-{number:x8}");
+    public string GetChunk(int number) => string.Create(CultureInfo.InvariantCulture, $"{Epoch.ChunkPrefix}{Index:x16}-{Nonce:x16}-{number:x8}");
 }
 
 /// <summary>Describes a log object, which holds consecutive committed entries.</summary>

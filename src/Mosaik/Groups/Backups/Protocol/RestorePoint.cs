@@ -16,6 +16,9 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     /// <summary>The log objects after the snapshot. The last object may contain entries after <see cref="Time"/>.</summary>
     public IReadOnlyList<LogName> Logs { get; init; } = [];
 
+    /// <summary>Whether the entries after this point were never uploaded, and may include writes before the requested time.</summary>
+    public bool PrecedesGap { get; init; }
+
     /// <summary>Creates the history of the restored group. It replaces all histories in the backup, and starts in a higher term.</summary>
     public GroupHistory CreateHistory(Term lastTerm, UniqueId id, DateTimeOffset now)
     {

@@ -1,0 +1,108 @@
+using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Simulation.Deployments;
+using static Mosaik.Simulation.Backups.BackupWorld;
+
+namespace Mosaik.Simulation.Backups;
+
+/// <summary>Incidents that must not leave a backup incomplete or unusable while the status is healthy.</summary>
+internal static class BackupIncidentScenarios
+{
+    private const string Reported = "a failing backup is reported";
+
+    public static IWorld World { get; } = new BackupWorldKind(
+        "backup-incidents", "the store fails during a stop or loses objects, and restores are interrupted or repeated",
+        StopDuringOutageAsync, LoseChunkAsync, DamageOwnerAsync, RestoreCopyTwiceAsync, RestoreIntoGapAsync, CrashDuringRestoreAsync);
+
+    private static async Task StopDuringOutageAsync(BackupWorld world)
+    {
+        var cluster = await DeployAndBackUpAsync(world, world.Random.Pick(1, 3));
+        var outageEnd = world.Now + TimeSpan.FromSeconds(0.7);
+        world.Store.IsDown = _ => world.Now < outageEnd;
+        var state = await world.WriteAsync(cluster, count: 2, interval: 0);
+        await world.StopAsync(cluster, crashes: false);
+        world.SetRestoreFrom(MainUrl);
+        await world.RestoreAsync(state, "a graceful stop waits for the store");
+    }
+
+    private static async Task LoseChunkAsync(BackupWorld world)
+    {
+        var cluster = await DeployAndBackUpAsync(world, replicas: 1);
+        var state = cluster[0].Read();
+        world.Store.Objects.Remove(world.Random.Pick(world.Store.Objects.Keys.Where(static name => name.Contains("/state/", StringComparison.Ordinal)).ToList()));
+        await world.PassAsync(65);
+        await world.ExpectBackedUpAsync(cluster);
+        await world.StopAsync(cluster, crashes: true);
+        world.SetRestoreFrom(MainUrl);
+        await world.RestoreAsync(state, "deleted objects are uploaded again");
+    }
+
+    private static async Task DamageOwnerAsync(BackupWorld world)
+    {
+        var cluster = await DeployAndBackUpAsync(world, replicas: 1);
+        world.Store.Objects[BackupNames.Owner][^1] ^= 1;
+        await world.EventuallyAsync(() => cluster[0].Reports("backup-check"), Reported, "the leader reports the damage");
+        world.Store.Objects[BackupNames.Owner][^1] ^= 1;
+        await world.EventuallyAsync(() => !cluster[0].Reports("backup-check"), Reported, "the finding clears");
+    }
+
+    private static async Task RestoreCopyTwiceAsync(BackupWorld world)
+    {
+        const string NeverMixed = "two clusters never mix their histories";
+        var original = await DeployAndBackUpAsync(world, replicas: 1);
+        var state = original[0].Read();
+        world.SetRestoreFrom(MainUrl);
+        for (var start = 0; start < 2; start++)
+        {
+            var copy = await world.RestoreAsync(state, NeverMixed);
+            state = await world.WriteAsync(copy);
+            await world.StopAsync(copy, crashes: false);
+        }
+
+        await world.WriteAsync(original, interval: 15);
+        await world.StopAsync(original, crashes: false);
+        await world.ExpectRefusalAsync("two clusters", NeverMixed);
+    }
+
+    private static async Task RestoreIntoGapAsync(BackupWorld world)
+    {
+        world.Limits = new BackupLimits { LogObjectBytes = 64, BufferBytes = 600, ReservedBytes = 256 };
+        var cluster = await DeployAndBackUpAsync(world, replicas: 1);
+        world.Store.IsDown = static _ => true;
+        var state = await world.WriteAsync(cluster, count: 60, interval: 0.15);
+        world.SetRestoreFrom(MainUrl, world.Time.GetUtcNow());
+        await world.WriteAsync(cluster);
+        world.Store.IsDown = static _ => false;
+        await world.ExpectBackedUpAsync(cluster);
+        await world.StopAsync(cluster, crashes: false);
+        cluster = await world.DeployAsync();
+        world.Require(cluster[0].Read().Count < state.Count && cluster[0].Reports("restore-skipped"), Reported, "the restore of an earlier state is not reported");
+    }
+
+    private static async Task CrashDuringRestoreAsync(BackupWorld world)
+    {
+        const string Resumes = "an interrupted restore completes";
+        world.HasVolumes = true;
+        var cluster = await DeployAndBackUpAsync(world, world.Random.Pick(1, 3, 3));
+        var state = cluster[0].Read();
+        await world.StopAsync(cluster, crashes: true);
+        world.SetRestoreFrom(MainUrl);
+        cluster = await world.StartClusterAsync();
+        await world.UntilAsync(() => cluster.Exists(HasLoaded), 60, Resumes, "a pod has loaded the backup", TimeSpan.FromMilliseconds(1));
+        List<BackupPod> crashed = world.Random.OneIn(2) ? [.. cluster] : cluster.FindAll(HasLoaded);
+        await world.PassAsync(world.Random.Pick(0.01, 0.1, 1) * world.Random.NextDouble());
+        await world.RestartAsync(cluster, crashed, crashes: true);
+        world.RequireState(cluster, state, Resumes);
+        await world.ExpectBackedUpAsync(cluster);
+
+        static bool HasLoaded(BackupPod pod) => pod.Driver.Backup?.Raft?.LogPosition.Index.IsZero == false;
+    }
+
+    private static async Task<List<BackupPod>> DeployAndBackUpAsync(BackupWorld world, int replicas)
+    {
+        world.Settings = world.Settings with { Replicas = replicas };
+        var cluster = await world.DeployAsync();
+        await world.WriteAsync(cluster);
+        await world.ExpectBackedUpAsync(cluster);
+        return cluster;
+    }
+}
