@@ -6,6 +6,7 @@ using Mosaik.Groups.Backups.Protocol;
 using Mosaik.Networking;
 using Mosaik.Primitives;
 using Mosaik.Quic;
+using Mosaik.Testing;
 using Mosaik.Tests.Groups.Keeping;
 
 namespace Mosaik.Tests.Groups.Backups;
@@ -79,6 +80,36 @@ public sealed class BackupFormatTests : IDisposable
             Assert.Equal((1, 0), (early.Count, late.Count));
         }
     });
+
+    [Fact]
+    public void Revisions_keep_increasing_if_the_clock_goes_back_between_restores()
+    {
+        // The clock of each world starts at the same time.
+        List<ulong> revisions = [];
+        string? source = null;
+        foreach (var seconds in (int[])[0, 600, 60, 60])
+        {
+            using var world = new GroupWorld();
+            world.Run(async () =>
+            {
+                await world.DelayAsync(seconds);
+                await using var node = await world.Discovery.StartAsync(configure: options => options with
+                {
+                    Replicas = 1, Backup = Url, RestoreFrom = source, Random = new SimulationRandom((ulong)revisions.Count),
+                });
+                var table = node.Collections.Table<int, int>("table");
+                await world.UntilAsync(() => node.CheckReadiness().IsReady, 60, "the node is ready");
+                revisions.Add((await table.SetAsync(1, revisions.Count)).Value);
+                await world.DelayAsync(2);
+
+                // Each restore returns to the first history. The times differ, because a setting acts only once.
+                var restoreTime = world.Time.GetUtcNow().AddSeconds(20 + revisions.Count - seconds);
+                source = $"{Url}@{BackupLocation.FormatTime(restoreTime.ToUnixTimeMilliseconds())}";
+            });
+        }
+
+        Assert.Equal(revisions.Distinct().Order(), revisions);
+    }
 
     [Fact]
     public void The_entries_of_two_logs_are_never_combined() => _world.Run(async () =>

@@ -113,9 +113,7 @@ internal sealed partial class BackupReader(BackupClient client)
         var lastRestore = index.Epochs.FindLastIndex(other => other.Name.Number <= epoch.Name.Number && other.Record.History.IsUnconfirmedRestore);
         foreach (var replaced in index.Epochs.Take(lastRestore))
         {
-            var newest = await ListLogsAsync(replaced.Name, ulong.MaxValue, cancellationToken).ConfigureAwait(false);
-            var lastWrite = Math.Max(newest is [var log] ? log.LastTime : 0, index.FindLatestSnapshot(replaced.Name)?.Time ?? 0);
-            if (lastWrite <= epoch.Record.Time + MaxOverlapMs)
+            if (await FindLastWriteAsync(index, replaced, cancellationToken).ConfigureAwait(false) <= Math.Max(epoch.Record.Time, epoch.Record.History.StartedAt) + MaxOverlapMs)
                 continue;
             throw new BackupException(
                 BackupProblem.Conflict,
@@ -125,6 +123,12 @@ internal sealed partial class BackupReader(BackupClient client)
     }
 
     private static string DescribeDamage(string name, bool exists) => $"the backup object {name} is {(exists ? "damaged" : "missing")}";
+
+    private async Task<long> FindLastWriteAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
+    {
+        var newest = await ListLogsAsync(epoch.Name, ulong.MaxValue, cancellationToken).ConfigureAwait(false);
+        return Math.Max(newest is [var log] ? log.LastTime : 0, index.FindLatestSnapshot(epoch.Name)?.Time ?? 0);
+    }
 
     /// <summary>Reads a group's index. A damaged epoch record is an error only if the restore point at <paramref name="limit"/> needs it.</summary>
     private async Task<BackupIndex> ReadIndexAsync(string folder, long limit, CancellationToken cancellationToken)
@@ -147,8 +151,9 @@ internal sealed partial class BackupReader(BackupClient client)
         var index = await ReadIndexAsync(folder, limit, cancellationToken).ConfigureAwait(false);
         if (index.EpochNumbers.Count == 0)
             return null;
+        var lastWrite = index.Epochs is [.., var head] ? await FindLastWriteAsync(index, head, cancellationToken).ConfigureAwait(false) : 0;
         if (index.FindSnapshotAt(limit) is not { } snapshot)
-            return PlanEmptyStart(index, limit);
+            return PlanEmptyStart(index, limit) with { LastWrite = lastWrite };
         foreach (var later in index.Epochs.Where(epoch => epoch.Name.Number > snapshot.Epoch.Number && epoch.Record.Time <= limit))
         {
             var logs = await ListLogsAsync(later.Name, 0, cancellationToken).ConfigureAwait(false);
@@ -163,7 +168,8 @@ internal sealed partial class BackupReader(BackupClient client)
             throw hole;
         LogName[] needed = [.. point.Logs.TakeWhile(log => log.FirstTime <= limit)];
         var isInGap = limit > point.Time && end < (index.FindNextInEpoch(snapshot)?.Index ?? stored.LastOrDefault()?.Last);
-        return point with { Time = Math.Min(limit, needed.Select(static log => log.LastTime).Append(snapshot.Time).Max()), Logs = needed, PrecedesGap = isInGap };
+        var time = Math.Min(limit, needed.Select(static log => log.LastTime).Append(snapshot.Time).Max());
+        return point with { Time = time, Logs = needed, PrecedesGap = isInGap, LastWrite = lastWrite };
     }
 
     private static RestorePoint PlanEmptyStart(BackupIndex index, long limit)

@@ -10,6 +10,9 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <param name="Time">The point in Unix milliseconds. It precedes the requested time if the backup has no write in between.</param>
 internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long Time)
 {
+    // The margin leaves room for a million revisions that never reached the backup.
+    private const long MarginMs = 1000;
+
     /// <summary>The snapshot, or null if the point precedes the group's first write.</summary>
     public (SnapshotName Name, SnapshotManifest Manifest)? Snapshot { get; init; }
 
@@ -19,6 +22,9 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
     /// <summary>Whether the entries after this point were never uploaded, and may include writes before the requested time.</summary>
     public bool PrecedesGap { get; init; }
 
+    /// <summary>The time of the newest entry in the last epoch, in Unix milliseconds, or 0.</summary>
+    public long LastWrite { get; init; }
+
     /// <summary>Creates the history of the restored group. It replaces all histories in the backup, and starts in a higher term.</summary>
     public GroupHistory CreateHistory(Term lastTerm, UniqueId id, DateTimeOffset now)
     {
@@ -26,11 +32,15 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
         var term = RaftCore.RecoveryTermAfter(histories.Select(static history => history.RecoveryTerm).Append(lastTerm).Max());
         var restored = Epoch.Record.History;
 
+        // Revisions continue at StartedAt in microseconds, so the history must start after all earlier ones even if the clock has gone back.
+        var previousEnd = Math.Max(LastWrite, histories.Max(static history => history.StartedAt) + Math.Max(0, LastWrite - Index.Epochs[^1].Record.Time));
+
         // A group that is restored to a time before its first write must not inherit the time of that write.
         var predecessor = Snapshot is null ? new GroupHistory(restored.Id, restored.Origin, restored.CreatedAt, restored.StartedAt) : restored;
         return GroupHistory.SuccessorOf(predecessor, id, term, now).Supersede(histories.Select(static history => history.Id).Reverse()) with
         {
             IsUnconfirmedRestore = true,
+            StartedAt = Math.Max(GroupHistory.ToTimestamp(now), previousEnd + MarginMs),
         };
     }
 }
