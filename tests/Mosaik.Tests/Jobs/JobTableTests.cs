@@ -92,6 +92,7 @@ public sealed class JobTableTests
         Assert.Equal(["old", "new"], Subscribe(2, 0));
         Assert.Equal(["old", "new"], Subscribe(3, JobTableCore.KeepTypesMs - 1, "old"));
         Assert.Equal(["old"], Subscribe(4, JobTableCore.KeepTypesMs));
+        Assert.Equal("new", Assert.Single(table.Groups[0].Policy.FormerTypes));
 
         string[] Subscribe(ulong session, long elapsed, params string[] types)
         {

@@ -92,6 +92,25 @@ public sealed class WorkerTests : IDisposable
         Assert.Equal((1, 1), (_seen.Count, queues[1].GetSchedules().Count));
     });
 
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_job_without_a_handler_is_kept_if_an_earlier_release_subscribed_to_its_type(bool wasSubscribed) => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1))[0];
+        await queue.EnqueueAsync("reminder", new() { Delay = TimeSpan.FromSeconds(630) });
+        using var stop = new CancellationTokenSource();
+        var earlierRelease = ProcessAsync(queue, new() { Types = [wasSubscribed ? nameof(String) : "other"] }, stop: stop.Token);
+        await PassAsync(10);
+        stop.Cancel();
+        await earlierRelease;
+
+        _ = queue.RunWorkerAsync(static _ => null, new() { Types = ["other"] }, CancellationToken.None);
+        await PassAsync(640);
+
+        var group = queue.GetStatistics().ConsumerGroups[0];
+        Assert.Equal(wasSubscribed, group.Completed == 0);
+        Assert.Equal(wasSubscribed, group.Delayed + group.Waiting + group.Running == 1);
+    });
+
     [Fact]
     public void Two_applications_in_the_default_group_are_reported() => _world.Run(async () =>
     {

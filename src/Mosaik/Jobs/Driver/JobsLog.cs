@@ -46,7 +46,7 @@ internal static partial class JobsLog
 
     [LoggerMessage(9124, LogLevel.Warning,
         "Work queue {Queue}: consumer group {ConsumerGroup} completes its remaining jobs of the type {Type} without running them, "
-        + "because the group does not subscribe to that type now.")]
+        + "because the group received them before it had a subscription, and does not subscribe to that type.")]
     public static partial void TypeSkipped(ILogger logger, string queue, string consumerGroup, string type);
 
     [LoggerMessage(9125, LogLevel.Warning,

@@ -19,7 +19,7 @@ internal sealed class Backlog(GroupTotals totals)
 
     public string Name => Totals.Name;
 
-    public GroupPolicy Policy { get; set; } = new(Subscription.Unrestricted, null, IsPaused: false);
+    public GroupPolicy Policy { get; set; } = new(Subscription.Unrestricted, null, IsPaused: false, FormerTypes: []);
 
     /// <summary>The size of the group's jobs, including its running jobs.</summary>
     public long Bytes { get; set; }

@@ -156,6 +156,7 @@ internal sealed partial class JobTableCore
         var merged = requested.Aggregate(static (all, next) => all.Merge(next));
         if (group.Policy.KeepsTypesUntil is not null)
             merged = merged with { Types = merged.Merge(group.Policy.Subscription).Types };
-        group.Policy = group.Policy with { Subscription = merged };
+        var formerTypes = group.Policy.Subscription.Types.Concat(group.Policy.FormerTypes).Except(merged.Types, StringComparer.Ordinal);
+        group.Policy = group.Policy with { Subscription = merged, FormerTypes = [.. formerTypes.Take(JobLimits.Types)] };
     }
 }

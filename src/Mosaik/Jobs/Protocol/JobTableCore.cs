@@ -109,7 +109,7 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
         if (_groups.Count == JobLimits.Groups)
             return false;
         if (_groups is not [{ Name: "" }])
-            _groups.Add(new Backlog(new GroupTotals()) { Policy = new(Subscription.Unrestricted, null, IsPaused) });
+            _groups.Add(new Backlog(new GroupTotals()) { Policy = new(Subscription.Unrestricted, null, IsPaused, []) });
         _groups[^1].Totals.Name = name;
         _groups[^1].Totals.Sample(Time);
         return true;

@@ -31,4 +31,8 @@ internal sealed record Subscription(string Group, string[] Types, long MaxBytes,
 /// <param name="Subscription">The merged subscriptions of the group's workers. They remain in effect while the group has no worker.</param>
 /// <param name="KeepsTypesUntil">The time until which the types of a departed worker remain subscribed, or null.</param>
 /// <param name="IsPaused">Whether the assignment of jobs is suspended.</param>
-internal sealed record GroupPolicy(Subscription Subscription, long? KeepsTypesUntil, bool IsPaused);
+/// <param name="FormerTypes">The types that the subscription has listed before, most recent first.</param>
+internal sealed record GroupPolicy(Subscription Subscription, long? KeepsTypesUntil, bool IsPaused, string[] FormerTypes)
+{
+    public bool IsOrWasSubscribedTo(string type) => Subscription.Includes(type) || Array.IndexOf(FormerTypes, type) >= 0;
+}
