@@ -83,6 +83,17 @@ public sealed class JobTableTests
     }
 
     [Fact]
+    public void A_type_without_a_subscriber_is_recorded_once()
+    {
+        var table = new JobTableCore();
+        JobDetails[] details = [new(JobConflict.Ignore, "order"), new(JobConflict.Ignore, null), new(JobConflict.Ignore, "other"), new(JobConflict.Ignore, "other")];
+
+        table.Apply(First with { Admission = new(1 << 20, 0, []), Extension = new(default, details, [], [new("a", ["order"], 0, 0)]) }, Time);
+
+        Assert.Equal("other", Assert.Single(table.DroppedTypes));
+    }
+
+    [Fact]
     public void The_types_of_a_departed_worker_stay_subscribed_for_ten_minutes()
     {
         var (table, number) = (new JobTableCore(), 0UL);

@@ -201,12 +201,16 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             foreach (var job in command.Jobs)
                 CopiedValues.Add(job.Body);
+            var droppedTypes = driver._session.Table.DroppedTypes;
+            var loggedCount = droppedTypes.Count;
             lock (driver.Gate)
             {
                 driver._session.Apply(command, context.Time.ToUnixTimeMilliseconds(), driver.Context.Now);
                 driver.NotifyWaiters(driver._session.Table.EndedIds);
             }
 
+            for (var i = loggedCount; i < droppedTypes.Count; i++)
+                JobsLog.TypeDropped(driver.Logger, driver.Name, SettingText.Visible(droppedTypes[i]));
             driver.Wake();
         }
 

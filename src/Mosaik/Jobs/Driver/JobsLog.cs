@@ -54,6 +54,11 @@ internal static partial class JobsLog
         + "Library versions without that level can then no longer open the queue.")]
     public static partial void ScheduleRecordsExhausted(ILogger logger, string queue);
 
+    [LoggerMessage(9126, LogLevel.Warning,
+        "Work queue {Queue}: a job of the type {Type} was dropped, because no consumer group subscribed to that type. "
+        + "Further dropped jobs of the type are not logged. Deploy subscribers before publishers.")]
+    public static partial void TypeDropped(ILogger logger, string queue, string type);
+
     [LoggerMessage(5506, LogLevel.Warning,
         "Work queue {Queue}: node {Node} has not renewed its lease, so it has crashed or is unreachable. "
         + "Its jobs ({Jobs}) run again, except for those that have reached MaxCrashes and become dead letters ({DeadLetters}).")]

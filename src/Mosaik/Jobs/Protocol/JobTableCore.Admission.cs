@@ -10,6 +10,9 @@ internal sealed partial class JobTableCore
     /// <summary>The size of the queue, as counted against the <c>MaxBytes</c> limit.</summary>
     public long Bytes => _jobBytes + _ids.Bytes + Receipts.Bytes + _scheduleBytes;
 
+    /// <summary>The types of the jobs that had no subscriber. Snapshots omit this diagnostic value, so replicas may disagree on it.</summary>
+    public List<string> DroppedTypes { get; } = [];
+
     /// <summary>Returns the number of bytes that a new job would add to the queue's size.</summary>
     public long BytesOf(NewJob job, string? type = null) =>
         ((long)CountSubscribers(type) * (JobLimits.Overhead + job.Body.Length)) + JobIds.BytesOf(JobBody.TextOf(new JobBody(job.Body).Id));
@@ -89,6 +92,8 @@ internal sealed partial class JobTableCore
             Withdraw(known, Withdrawal.Replaced);
         if (job.Occurrence is { } occurrence)
             SetSchedule(occurrence.Name, occurrence.Definition);
+        if (details.Type is { } type && CountSubscribers(type) == 0 && DroppedTypes.Count < JobLimits.Types && !DroppedTypes.Contains(type))
+            DroppedTypes.Add(type);
         var stored = new StoredJob(++_lastNumber, Time + job.DelayMs, job.Body, null);
         if (id is not null)
             _ids.Assign(id, stored.Number, CountSubscribers(details.Type), admission.IdWindowMs, Time);
