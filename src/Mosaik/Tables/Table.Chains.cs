@@ -53,7 +53,7 @@ public sealed partial class Table<TKey, TValue>
         {
             try
             {
-                outcome.TrySetResult(await CommitWithinQuotaAsync().ConfigureAwait(false));
+                outcome.TrySetResult(await CommitAllOrFirstAsync().ConfigureAwait(false));
                 for (var i = 0; i < followers.Count && chain.GetRevision(i + 1) is { } revision; i++)
                     followers[i].Turn.TrySetResult(revision);
             }
@@ -69,7 +69,7 @@ public sealed partial class Table<TKey, TValue>
             }
         }
 
-        async ValueTask<ulong?> CommitWithinQuotaAsync()
+        async ValueTask<ulong?> CommitAllOrFirstAsync()
         {
             try
             {
@@ -78,14 +78,18 @@ public sealed partial class Table<TKey, TValue>
                 var revision = await CommitAsync(total, chain, timeout, discarded, CancellationToken.None).ConfigureAwait(false);
                 if (revision is not null)
                     _driver.Outbox.OnCommitted(total);
-                return revision;
+
+                // If only a follower's reads were stale, the first transaction has no conflict and must not wait or fail with that follower.
+                if (revision is not null || FindStaleKey(proposal) is not null)
+                    return revision;
             }
             catch (QuotaExceededException)
             {
                 // The estimate for a chain counts the hot row once per transaction, so the first transaction alone may still fit.
-                followers.Clear();
-                return await CommitAsync(proposal, chain: null, timeout, discarded, cancellationToken).ConfigureAwait(false);
             }
+
+            followers.Clear();
+            return await CommitAsync(proposal, chain: null, timeout, discarded, cancellationToken).ConfigureAwait(false);
         }
     }
 }

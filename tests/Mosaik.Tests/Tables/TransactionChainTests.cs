@@ -106,6 +106,27 @@ public sealed class TransactionChainTests : IDisposable
         Assert.Equal(table.Count - 1, table.Find(HotKey)?.Value);
     });
 
+    [Fact]
+    public void A_transaction_that_keeps_conflicting_on_another_row_does_not_fail_its_predecessors() => _world.Run(async () =>
+    {
+        var table = (await OpenAsync())[0];
+        await table.SetAsync(HotKey, 0);
+        var increments = Enumerable.Range(0, 5).Select(_ => table.TransactAsync<int>(Increment).AsTask()).ToArray();
+        await Task.WhenAny(increments);
+        await _world.DelayAsync(TimeSpan.FromMilliseconds(1)); // the rejected increments join the queue first
+        var writes = new List<Task>();
+        await table.TransactAsync(t =>
+        {
+            t.Set(2, t.TryGetValue(1, out var other) ? other : 0);
+            if (Array.Exists(increments, static increment => !increment.IsCompleted))
+                writes.Add(table.SetAsync(1, writes.Count).AsTask());
+            return Increment(t);
+        });
+        await Task.WhenAll(increments);
+        await Task.WhenAll(writes);
+        Assert.Equal(6, table.Find(HotKey)?.Value);
+    });
+
     private static int Increment(TableTransaction<int, int> transaction)
     {
         var count = transaction.TryGetValue(HotKey, out var value) ? value + 1 : 1;
