@@ -127,6 +127,20 @@ public sealed class TransactionChainTests : IDisposable
         Assert.Equal(6, table.Find(HotKey)?.Value);
     });
 
+    [Fact]
+    public void A_range_that_a_transaction_returns_has_the_revision_and_the_lifetimes_of_its_rows() => _world.Run(async () =>
+    {
+        var table = (await OpenAsync())[0];
+        await table.SetAsync(HotKey, 0, TimeSpan.FromHours(1));
+        var expiresAt = table.Find(HotKey)?.ExpiresAt;
+        await Task.WhenAll(Enumerable.Range(0, 10).Select(async _ =>
+        {
+            var (range, count) = await table.TransactAsync(t => (t.Range(HotKey, KeyCount), Increment(t)));
+            var row = Assert.Single(range);
+            Assert.Equal((count - 1, expiresAt, range.Revision), (row.Value, row.ExpiresAt, row.Revision));
+        }));
+    });
+
     private static int Increment(TableTransaction<int, int> transaction)
     {
         var count = transaction.TryGetValue(HotKey, out var value) ? value + 1 : 1;

@@ -106,7 +106,12 @@ internal sealed class TransactionChain
 
         // Only the first transaction activates the feature level of the outbox.
         var needsActivation = _links is [var first, ..] && link.HasJobs() && !first.Proposal.HasJobs();
-        return setsHotRow && !mayExpireAtOnce && !needsActivation && !_links.Exists(static earlier => earlier.Pending.IsMetadataNeeded);
+
+        // A range is a snapshot that can outlive the function, and its revision and lifetimes would be wrong for pending rows.
+        var readsPendingRange = Array.Exists(link.Conditions, read =>
+            read.To is not null && _links.Exists(earlier => Array.Exists(earlier.Proposal.Writes, write => read.Covers(write.SortKey))));
+        return setsHotRow && !mayExpireAtOnce && !needsActivation && !readsPendingRange
+            && !_links.Exists(static earlier => earlier.Pending.IsMetadataNeeded);
     }
 
     private ReadCondition ToCommittedCondition(ReadCondition read) => read.To is null
