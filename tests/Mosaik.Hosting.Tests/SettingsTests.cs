@@ -36,6 +36,8 @@ public sealed class SettingsTests
     [InlineData("Groups:counter:Safety=Majority:0", "Mosaik:Groups:counter:Safety cannot be read: \"Majority:0\" is not a safety mode. Use Available, Majority:VOTERS")]
     [InlineData("Groups:counter:Safety=Majority:3:2", "Mosaik:Groups:counter:Safety cannot be read: \"Majority:3:2\" has fewer members than voters")]
     [InlineData("Groups:counter:Safety=Strict:", "Mosaik:Groups:counter:Safety cannot be read: \"Strict:\" is not a safety mode")]
+    [InlineData("Peers=a:1,b:1", "Mosaik:Peers cannot be read: 'a:1,b:1' is not a peer id, which must be the 64 hexadecimal digits of an Ed25519 "
+        + "public key. To connect to any node at that address without knowing its id, write dns:a:1,dns:b:1")]
     [InlineData("Groups:counter:Safety=Strict:shop-1", "Mosaik:Groups:counter:Safety cannot be read: voter 1 of Strict is not a peer id")]
     [InlineData("Groups:counter:Stored=true", "Mosaik:Groups:counter:Stored is true, so Mosaik:DataDirectory must be set")]
     [InlineData("DataDirectory=\"/data\"", "Mosaik:DataDirectory cannot be read: The path is enclosed in quotation marks")]

@@ -25,9 +25,11 @@ internal static class PeerSetting
     {
         if (HasPrefix(text))
             return HostOf(text) is null ? $"'{SettingText.Visible(text)}' is not dns:HOST:PORT" : null;
-        return EndpointAddress.IsResolvable(text, out var problem) ? null
-            : ParseHost(SettingText.Trim(text)) is null ? problem
-            : $"{problem}. To connect to any node at that address without knowing its id, write {Prefix}{SettingText.Trim(text)}";
+        if (EndpointAddress.IsResolvable(text, out var problem))
+            return null;
+        var hosts = Array.ConvertAll(text.Split(','), SettingText.Trim);
+        return Array.Exists(hosts, host => ParseHost(host) is null) ? problem
+            : $"{problem}. To connect to any node at that address without knowing its id, write {Prefix}{string.Join($",{Prefix}", hosts)}";
     }
 
     private static DnsEndPoint? ParseHost(string text) => IPEndPoint.TryParse(text, out var endPoint)
