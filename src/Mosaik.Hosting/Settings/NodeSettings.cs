@@ -8,7 +8,7 @@ using Mosaik.Quic;
 
 namespace Mosaik.Hosting.Settings;
 
-/// <summary>The settings of a node, as read from the configuration.</summary>
+/// <summary>The settings of a node, as read from the configuration. docs/reference/configuration.md is generated from these comments.</summary>
 internal sealed record NodeSettings
 {
     public static readonly string[] Names =
@@ -20,90 +20,126 @@ internal sealed record NodeSettings
         "Groups", "Collections", "Locks", "Networks", "Allow",
     ];
 
+    /// <summary>
+    /// The network name. It overrides the name in the program, so that staging and tests never join production. Default: the name in the program.
+    /// </summary>
     public string? Network { get; init; }
 
+    /// <summary>Exceptions to the safe defaults of <c>AddMosaikCluster</c>. See docs/guides/hosting.md#safe-defaults.</summary>
     public Allowances Allow { get; init; }
 
-    /// <summary>The node's display name, or null to use the host name.</summary>
+    /// <summary>The node's display name. Default: the host name.</summary>
     public string? Name { get; init; }
 
-    /// <summary>The node identity key, or null to generate a key.</summary>
+    /// <summary>
+    /// The node's identity key, which replicas must never share. 64 hexadecimal digits are used as the key; any other string is hashed. <c>mosaik
+    /// id --secret TEXT</c> prints the resulting node id. Default: the key in the data directory, or a new key at each start.
+    /// </summary>
     public SecretKey? Secret { get; init; }
 
-    /// <summary>The network key, or null if the network has no key.</summary>
+    /// <summary>
+    /// The network key: at least 16 characters, and the same on all nodes. Without it, anyone who knows the network name and an address can join.
+    /// </summary>
     public string? Key { get; init; }
 
-    /// <summary>The previous network key, during key rotation.</summary>
+    /// <summary>The old network key during a key rotation.</summary>
     public string? PreviousKey { get; init; }
 
     /// <summary>
-    /// The number of voters for groups and collections that specify no safety mode. If null, they use <c>Safety.Available</c>.
+    /// The number of voters. Every group and collection without its own <c>Safety</c> uses <c>Majority</c> of this many, including those that
+    /// packages open. A group is bootstrapped when this many replicas have opened it. See docs/operations/deployments.md#changing-replicas.
+    /// <c>AddMosaikCluster</c> requires it outside Development. With <c>AddMosaik</c>, the default is <c>Safety.Available</c>.
     /// </summary>
     public int? Replicas { get; init; }
 
-    /// <summary>The node's failure domain, or null if it is unknown.</summary>
+    /// <summary>The availability zone or rack of this replica. See docs/operations/deployments.md#zones.</summary>
     public string? Zone { get; init; }
 
+    /// <summary>The id of the existing cluster. The replica never starts empty or becomes ready outside that cluster.</summary>
     public string? ClusterId { get; init; }
 
+    /// <summary>The URL of the store that receives the continuous backup. See docs/operations/backup.md.</summary>
     public string? Backup { get; init; }
 
+    /// <summary>The URL of the backup from which a cluster without data is restored. See docs/operations/backup.md#restoring-a-cluster.</summary>
     public string? RestoreFrom { get; init; }
 
+    /// <summary>A random secret of at least 32 characters that encrypts the backup. By default, the backup is not encrypted.</summary>
     public string? BackupKey { get; init; }
 
+    /// <summary>The old backup key, which decrypts objects that were written before a key rotation.</summary>
     public string? PreviousBackupKey { get; init; }
 
+    /// <summary>How far back the backup can be restored, at least <c>1h</c>. The latest state never expires. Default: <c>7d</c>.</summary>
     public TimeSpan? BackupRetention { get; init; }
 
+    /// <summary>
+    /// The memory use at which writes that add data are refused: <c>50%</c>, <c>512MiB</c> or <c>off</c>. Default: 62% of the heap limit.
+    /// </summary>
     public string? MemoryQuota { get; init; }
 
+    /// <summary>
+    /// The disk use at which writes that add data are refused: <c>50%</c>, <c>512MiB</c> or <c>off</c>. Default: all available space.
+    /// </summary>
     public string? DiskQuota { get; init; }
 
-    /// <summary>The default serialization format, or null if it is not configured.</summary>
+    /// <summary>How values are serialized: <c>Json</c> or <c>Postcard</c>. Default: <c>Json</c>, but <c>Postcard</c> with <c>AddMosaik</c>.</summary>
     public DatumFormat? Format { get; init; }
 
+    /// <summary>The addresses to bind. Default: all interfaces, any port.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
 
-    /// <summary>The addresses of the seed nodes. Host names are not resolved yet.</summary>
+    /// <summary>
+    /// Seed nodes: <c>ID@HOST:PORT</c>, or <c>dns:HOST:PORT</c> for the nodes at all addresses of a name. A node may list itself. Host names are
+    /// resolved repeatedly while the node runs.
+    /// </summary>
     public IReadOnlyList<string> Peers { get; init; } = [];
 
-    /// <summary>Whether peers are discovered on the local network.</summary>
+    /// <summary><c>true</c> enables discovery on the local network. Default: <c>false</c>.</summary>
     public bool Mdns { get; init; }
 
-    /// <summary>The Mainline DHT nodes used for discovery.</summary>
+    /// <summary>
+    /// Nodes of the Mainline DHT, as <c>HOST:PORT</c> or <c>public</c>, for discovery on the internet. Default: the DHT is not used.
+    /// </summary>
     public IReadOnlyList<string> DhtNodes { get; init; } = [];
 
-    /// <summary>
-    /// Relays for peers that cannot be reached directly. The single value <c>public</c> selects the public iroh relays, which the company
-    /// n0 operates.
-    /// </summary>
+    /// <summary>URLs of relays, or <c>public</c>, for peers that cannot be reached directly. Default: no relay is used.</summary>
     public IReadOnlyList<string> Relays { get; init; } = [];
 
-    /// <summary>The access token for private relays.</summary>
+    /// <summary>The access token of private relays.</summary>
     public string? RelayToken { get; init; }
 
+    /// <summary><c>true</c> sends all traffic through relays. Default: <c>false</c>.</summary>
     public bool RelayOnly { get; init; }
 
-    /// <summary>Whether the node asks its router to forward a port.</summary>
+    /// <summary>Whether a node with relays asks its router to forward a port. Default: <c>true</c>.</summary>
     public bool PortMapping { get; init; } = true;
 
-    /// <summary>Whether NAT traversal may guess ports.</summary>
+    /// <summary>Whether NAT traversal may guess ports. Default: <c>true</c>.</summary>
     public bool PortGuessing { get; init; } = true;
 
+    /// <summary>The node's tags.</summary>
     public IReadOnlyList<Tag> Tags { get; init; } = [];
 
-    /// <summary>The time limit for leaving the network, or null for the default.</summary>
+    /// <summary>
+    /// The time limit for leaving the network. If it is not set, handing over votes may also use the host's timeout. Write <c>2.5s</c>,
+    /// <c>500ms</c>, <c>00:00:05</c>, or a number of seconds. Default: 5 s.
+    /// </summary>
     public TimeSpan? ShutdownTimeout { get; init; }
 
+    /// <summary>How long a leader may be silent before it is replaced: more than 500 ms, and at most 30 s. Default: 1 s.</summary>
     public TimeSpan? ElectionTimeout { get; init; }
 
-    /// <summary>The maximum datagram size in bytes, or null for the default.</summary>
+    /// <summary>The size of the largest datagram, in bytes. Default: 1452.</summary>
     public int? MaxDatagramSize { get; init; }
 
+    /// <summary><c>Cubic</c>, or <c>Bbr</c> for high-latency and lossy links. Default: <c>Cubic</c>.</summary>
     public CongestionControl? CongestionControl { get; init; }
 
-    /// <summary>The directory in which the identity, groups and collections are persisted, or null to keep them only in memory.</summary>
+    /// <summary>
+    /// Where the node persists its identity, groups and collections. A relative path starts at the content root. Default: none, so everything is in
+    /// memory.
+    /// </summary>
     public string? DataDirectory { get; init; }
 
     /// <summary>Reads and checks the section.</summary>

@@ -6,6 +6,9 @@ namespace Mosaik.Hosting.Settings;
 /// <summary>Binds <see cref="ReplicationOptions"/> to a configuration section, with the same keys for every data type.</summary>
 internal static class ReplicationSettings
 {
+    public static readonly string[] Names =
+        ["Safety", "Role", "Secret", "IsStored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "ElectionTimeout", "QuorumHoldTime"];
+
     /// <summary>
     /// Returns a copy of <paramref name="options"/> with the section's values applied. Throws for unknown keys; <paramref name="additionalKeys"/>
     /// lists additional valid keys that the caller reads itself.
@@ -13,8 +16,7 @@ internal static class ReplicationSettings
     public static T Bind<T>(this SettingsSection section, T options, params string[] additionalKeys)
         where T : ReplicationOptions
     {
-        section.RejectUnknownKeys(
-            [.. additionalKeys, "Safety", "Role", "Secret", "IsStored", "AllowBootstrap", "AllowEmptyStart", "AffectsReadiness", "ElectionTimeout", "QuorumHoldTime", "Stored", "MayFound"]);
+        section.RejectUnknownKeys([.. additionalKeys, .. Names, "Stored", "MayFound"]);
         return options with
         {
             ExplicitSafety = section.Value("Safety", SafetyText.Parse, options.ExplicitSafety),

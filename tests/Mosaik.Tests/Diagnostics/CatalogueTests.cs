@@ -176,14 +176,14 @@ internal sealed class OneMeter : IMeterFactory
 /// <summary>The table of metrics in <c>docs/reference/metrics.md</c>.</summary>
 internal static class MetricTable
 {
-    /// <summary>Returns the rows by metric name.</summary>
+    /// <summary>Returns the rows by metric name, except those of the relay server, which is not a node.</summary>
     public static SortedDictionary<string, (string Kind, string Labels)> Read()
     {
         var table = new SortedDictionary<string, (string, string)>(StringComparer.Ordinal);
         foreach (var line in File.ReadLines(Repository.PathOf("docs", "reference", "metrics.md")))
         {
             var cells = line.Split('|', StringSplitOptions.TrimEntries);
-            if (cells.Length == 6 && cells[1].Split('.')[0] is "`mosaik" or "`messaging")
+            if (cells.Length == 6 && cells[1].Split('.')[0] is "`mosaik" or "`messaging" && !cells[1].StartsWith("`mosaik.relay.", StringComparison.Ordinal))
                 table.Add(cells[1].Trim('`'), (cells[2], cells[3].Replace("`", "", StringComparison.Ordinal)));
         }
 

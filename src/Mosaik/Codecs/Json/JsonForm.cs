@@ -5,7 +5,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Codecs.Json;
 
-/// <summary>Converts the encoded keys or values of a collection to JSON and back (docs/reference/cli.md#records-and-json-values).</summary>
+/// <summary>Converts the encoded keys or values of a collection to JSON and back (docs/operations/cli.md#records-and-json-values).</summary>
 internal abstract class JsonForm
 {
     /// <summary>The converter for an unknown type.</summary>

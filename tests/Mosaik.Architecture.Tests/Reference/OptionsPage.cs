@@ -4,40 +4,21 @@ using System.Globalization;
 using System.Reflection;
 using Mosaik.Primitives;
 
-namespace Mosaik.Architecture.Tests;
+namespace Mosaik.Architecture.Tests.Reference;
 
 /// <summary>Generates docs/reference/options.md from the code: every option with its default, and every exception.</summary>
-internal static class ReferencePage
+internal static class OptionsPage
 {
-    private const string Introduction = """
-        # Reference
-
-        This page lists the options of the core library with their defaults, and its exceptions. Relays and integrations list their options on
-        their own pages, and so do the [.NET host's configuration keys](hosting.md#settings) and the [CLI](cli.md#options).
-
-        Options are immutable records. Create them with an initializer, as in `new NetworkOptions { Mdns = true }`, and modify a copy with
-        `options with { … }`. An invalid value causes a `MosaikConfigurationException` that names the option, before anything is started.
-        A dash in the *Default* column means null or an empty string.
-
-        The page is generated from the XML comments. To regenerate it, run
-        `MOSAIK_RECORD_API=1 dotnet run --project tests/Mosaik.Architecture.Tests -- -class "*CompatibilityTests"`.
-        """;
-
     private const BindingFlags Declared = BindingFlags.Public | BindingFlags.Instance | BindingFlags.DeclaredOnly;
 
-    private static readonly Assembly Library = typeof(Network).Assembly;
-    private static readonly XmlDocumentation Documentation = new(Library);
-
-    public static IEnumerable<string> Lines()
+    public static IEnumerable<string> Generate()
     {
-        foreach (var line in Introduction.Split('\n'))
-            yield return line.TrimEnd('\r');
         foreach (var type in Options())
         {
             yield return "";
             yield return $"## {NameOf(type)}";
             yield return "";
-            yield return Documentation.Of(type)
+            yield return XmlDocumentation.Describe(type)
                 + (type.BaseType is { BaseType: not null, Name: var parent } ? $" It also has all [{parent}](#{parent.ToLowerInvariant()})." : "");
             yield return "";
             yield return "| Option | Type | Default | Description |";
@@ -46,7 +27,7 @@ internal static class ReferencePage
             foreach (var property in type.GetProperties(Declared).Where(IsListed).OrderBy(static p => p.MetadataToken))
             {
                 var value = defaults.GetType().GetProperty(property.Name, Declared)!.GetValue(defaults); // the closed generic type has the same properties
-                yield return $"| `{property.Name}` | `{NameOf(property.PropertyType)}` | {DefaultOf(value)} | {Documentation.Of(property)} |";
+                yield return $"| `{property.Name}` | `{NameOf(property.PropertyType)}` | {DefaultOf(value)} | {XmlDocumentation.Describe(property)} |";
             }
         }
 
@@ -60,20 +41,18 @@ internal static class ReferencePage
         yield return "";
         yield return "| Exception | Description |";
         yield return "|---|---|";
-        foreach (var type in Library.GetExportedTypes().Where(static t => t.IsSubclassOf(typeof(MosaikException)) && !t.IsGenericType)
+        foreach (var type in ApiPage.Types.Where(static t => t.IsSubclassOf(typeof(MosaikException)) && !t.IsGenericType)
             .OrderBy(static t => t.Name, StringComparer.Ordinal))
-            yield return $"| `{type.Name}` | {Documentation.Of(type)} |";
+            yield return $"| `{type.Name}` | {XmlDocumentation.Describe(type)} |";
     }
 
     /// <summary>A former name that forwards to a renamed option is hidden, here as in IntelliSense.</summary>
     private static bool IsListed(PropertyInfo property) =>
         property.SetMethod is { IsPublic: true } && property.GetCustomAttribute<EditorBrowsableAttribute>()?.State != EditorBrowsableState.Never;
 
-    /// <summary>Returns the option types that applications construct: the node's first, then those of each module.</summary>
-    private static IEnumerable<Type> Options() => Library.GetExportedTypes()
-        .Where(static t => t.Name.Split('`')[0].EndsWith("Options", StringComparison.Ordinal) && t.GetConstructor([]) is not null)
-        .Where(static t => !t.GetProperties().Any(static p => p.IsDefined(typeof(System.Runtime.CompilerServices.RequiredMemberAttribute))))
-        .OrderBy(static t => t.Namespace, StringComparer.Ordinal).ThenBy(static t => t.Name, StringComparer.Ordinal);
+    /// <summary>Returns the option types that applications construct.</summary>
+    private static IEnumerable<Type> Options() => ApiPage.Types
+        .Where(static t => t.Name.Split('`')[0].EndsWith("Options", StringComparison.Ordinal) && t.GetConstructor([]) is not null);
 
     private static string DefaultOf(object? value) => value switch
     {

@@ -1,17 +1,20 @@
+using System.Collections.Concurrent;
 using System.Reflection;
 using System.Text;
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
 
-namespace Mosaik.Architecture.Tests;
+namespace Mosaik.Architecture.Tests.Reference;
 
 /// <summary>Converts the summaries in an assembly's XML documentation to Markdown for table cells.</summary>
 internal sealed partial class XmlDocumentation
 {
+    private static readonly ConcurrentDictionary<Assembly, XmlDocumentation> Files = new();
+
     private readonly Assembly _assembly;
     private readonly Dictionary<string, XElement> _members;
 
-    public XmlDocumentation(Assembly assembly)
+    private XmlDocumentation(Assembly assembly)
     {
         _assembly = assembly;
         _members = XDocument.Load(Path.ChangeExtension(assembly.Location, ".xml"))
@@ -19,14 +22,16 @@ internal sealed partial class XmlDocumentation
     }
 
     /// <summary>The summary of a type.</summary>
-    public string Of(Type type) => Summary($"T:{type.FullName}");
+    public static string Describe(Type type) => Load(type).Summary($"T:{type.FullName}");
 
     /// <summary>The summary of a property.</summary>
-    public string Of(PropertyInfo property)
+    public static string Describe(PropertyInfo property)
     {
         var type = property.DeclaringType!; // a property has a declaring type
-        return Summary($"P:{type.FullName}.{property.Name}").Replace($"`{type.Name.Split('`')[0]}.", "`", StringComparison.Ordinal);
+        return Load(type).Summary($"P:{type.FullName}.{property.Name}").Replace($"`{type.Name.Split('`')[0]}.", "`", StringComparison.Ordinal);
     }
+
+    private static XmlDocumentation Load(Type type) => Files.GetOrAdd(type.Assembly, static assembly => new XmlDocumentation(assembly));
 
     private string Summary(string name)
     {
@@ -43,7 +48,7 @@ internal sealed partial class XmlDocumentation
             switch (node)
             {
                 case XText plain:
-                    text.Append(plain.Value);
+                    text.Append(Citation().Replace(plain.Value, "[$2](../$1)"));
                     break;
                 case XElement { Name.LocalName: "c" } code:
                     text.Append('`').Append(code.Value).Append('`');
@@ -65,10 +70,13 @@ internal sealed partial class XmlDocumentation
         if (see.Attribute("cref")?.Value is not { } reference)
             return (see.Attribute("langword") ?? see.Attribute("name"))!.Value; // an element without cref has one of these
         if (_assembly.GetType(reference[2..]) is { IsGenericType: true } type)
-            return ReferencePage.NameOf(type);
+            return OptionsPage.NameOf(type);
         var parts = Arity().Replace(reference[2..].Split('(')[0], "").Split('.');
         return reference[0] == 'T' ? parts[^1] : string.Join('.', parts[^2..]);
     }
+
+    [GeneratedRegex(@"docs/((?:\w+/)?([\w-]+)\.md(?:#[\w-]+)?)")]
+    private static partial Regex Citation();
 
     [GeneratedRegex("`+[0-9]+")]
     private static partial Regex Arity();
