@@ -122,14 +122,15 @@ internal sealed class Watcher : IAsyncDisposable
     private NetworkOverview Refresh()
     {
         var peers = _discovery.Catalog.Peers.OrderBy(static peer => peer.Id).ToList();
-        var listed = peers.Select(static peer => peer.Id).ToHashSet();
-        foreach (var gone in _polled.Keys.Where(id => !listed.Contains(id)).Order().ToList())
+        var selected = (_settings.PollsOnlyMembers ? SelectMembers(peers) : peers).Select(static peer => peer.Id).ToHashSet();
+        foreach (var gone in _polled.Keys.Where(id => !selected.Contains(id)).Order().ToList())
         {
             _polled.Remove(gone, out var polled);
             polled?.Poller.Dispose();
         }
 
-        var observations = peers.Select(peer => new PeerObservation(peer.Entry, EnsurePoller(peer)?.GetReachability(), _node.PathTo(peer.Id), peer.Rtt)).ToList();
+        var observations = peers.ConvertAll(peer =>
+            new PeerObservation(peer.Entry, selected.Contains(peer.Id) ? EnsurePoller(peer)?.GetReachability() : null, _node.PathTo(peer.Id), peer.Rtt));
         var localReport = _settings.IncludesSelf
             ? _source.ReadDetails(RequestFor(_node.Id))
             : _source.ReadName() with
@@ -146,7 +147,15 @@ internal sealed class Watcher : IAsyncDisposable
         }
     }
 
-    /// <summary>Gets or starts the poller of a peer. Returns null if the settings exclude the peer.</summary>
+    /// <summary>
+    /// Selects the members of this node's groups whose ids follow this node's id, wrapping around. If all nodes of a large cluster selected
+    /// the same members, these members would serve every request, and the failure of any other member would go unnoticed.
+    /// </summary>
+    private IEnumerable<PeerInfo> SelectMembers(List<PeerInfo> sortedPeers) => sortedPeers
+        .Where(peer => peer.Groups.Any(_discovery.Driver.Local.Entry.Groups.Contains))
+        .OrderBy(peer => peer.Id.CompareTo(_node.Id) < 0).Take(_settings.MaxPolledNodes);
+
+    /// <summary>Gets or starts the poller of a peer. Returns null if too many peers are being polled.</summary>
     private StatusPoller? EnsurePoller(PeerInfo peer)
     {
         if (_polled.TryGetValue(peer.Id, out var polled) && polled.Entry.StartedAt != peer.StartedAt)
@@ -158,7 +167,7 @@ internal sealed class Watcher : IAsyncDisposable
 
         if (polled is null)
         {
-            if (_polled.Count >= _settings.MaxPolledNodes || (_settings.PollsOnlyMembers && !peer.Groups.Any(_discovery.Driver.Local.Entry.Groups.Contains)))
+            if (_polled.Count >= _settings.MaxPolledNodes)
                 return null;
             var timing = new PollTiming(_settings.Interval, ReconnectInterval, ResponseTimeout);
             _polled[peer.Id] = polled = new PolledPeer(new StatusPoller(_node, peer.Id, timing, () => RequestFor(peer.Id), OnReport), peer.Entry);
