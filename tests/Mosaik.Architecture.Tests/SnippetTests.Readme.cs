@@ -17,7 +17,7 @@ public sealed partial class SnippetTests
         using var program = new ReadmeProgram();
         Assert.True(CreateCompilation([Snippets(Repository.PathOf("README.md")).Last().Code]).Emit(ReadmeProgram.Assembly).Success);
 
-        var alone = await program.StartAsync(new() { ["ASPNETCORE_ENVIRONMENT"] = "Development" });
+        var alone = await program.StartAsync(new() { ["ASPNETCORE_ENVIRONMENT"] = "Development", ["KUBERNETES_SERVICE_HOST"] = "" });
         await program.RestockAsync(alone, alone);
         Assert.Single(program.Output, static line => line.StartsWith("info: Mosaik", StringComparison.Ordinal));
 

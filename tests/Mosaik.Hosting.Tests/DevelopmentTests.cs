@@ -4,8 +4,12 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using Mosaik.Collections;
+using Mosaik.Groups;
 using Mosaik.Hosting.Driver;
+using Mosaik.Hosting.Driver.Presets;
+using Mosaik.Hosting.Settings;
 using Mosaik.Jobs;
+using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Tests;
 
@@ -96,6 +100,53 @@ public sealed class DevelopmentTests : ClusterHosts
         Assert.Null(await Get<Table<string, int>>(build).GetAsync("apple"));
         await Get<WorkQueue<string>>(service).EnqueueAsync("from the service");
         Assert.Equal("from the service", await ReadJobAsync());
+    }
+
+    [Fact]
+    public async Task A_deployment_in_the_Development_environment_must_state_its_replicas()
+    {
+        Assert.Equal("Mosaik:Replicas", (await Assert.ThrowsAsync<MosaikConfigurationException>(() => StartAsync("Development", AddPod))).Property);
+        (await StartAsync("Development", AddPod, "Replicas=1")).Dispose();
+        await File.WriteAllTextAsync(Path.Combine(Root.FullName, "Shop.csproj"), "");
+        using var workspace = await StartAsync("Development", AddPod);
+
+        static void AddPod(IHostApplicationBuilder builder)
+        {
+            builder.Configuration["KUBERNETES_SERVICE_HOST"] = "127.0.0.1";
+            AddShop(builder);
+        }
+    }
+
+    [Fact]
+    public void A_remote_backup_needs_an_allowance()
+    {
+        var options = new NetworkOptions { Replicas = 1, DataDirectory = Root.FullName, Backup = "s3://bucket/shop" };
+        var error = Assert.Throws<MosaikConfigurationException>(() => new ClusterRequirements(options, Allowances.None, isDevelopment: true).Check(hasGroups: true));
+        Assert.Contains("[DevelopmentBackup]", error.Message, StringComparison.Ordinal);
+        new ClusterRequirements(options, Allowances.DevelopmentBackup, isDevelopment: true).Check(hasGroups: true);
+        new ClusterRequirements(options with { Backup = "file:///backups" }, Allowances.None, isDevelopment: true).Check(hasGroups: true);
+    }
+
+    [Fact]
+    public async Task A_second_start_of_the_project_fails_and_leaves_the_first_intact()
+    {
+        using var first = await StartAsync("Development", builder => AddApplication(builder));
+        var error = await Assert.ThrowsAnyAsync<Exception>(() => StartAsync("Development", builder => AddApplication(builder)));
+        Assert.Contains("is in use by another node", error.Message, StringComparison.Ordinal);
+        Assert.True(File.Exists(Path.Combine(Root.FullName, ".mosaik", "shop", "address")));
+        await Get<Table<string, int>>(first).SetAsync("apple", 3);
+    }
+
+    [Fact]
+    public void A_sole_node_honors_the_lease_of_a_process_that_joined_and_lost_its_connection()
+    {
+        var lease = TimeSpan.FromSeconds(10);
+        var tracker = new LeaseTracker(1, lease) { SoleHolder = 1 };
+        tracker.SoleHolder = null;
+        tracker.OnRenewed(2, lease, lease, lease);
+        tracker.SoleHolder = 1;
+        Assert.Empty(tracker.GetExpired(1.5 * lease));
+        Assert.Single(tracker.GetExpired(3 * lease));
     }
 
     private Task<string> ReadJobAsync() => _jobs.Reader.ReadAsync().AsTask().WaitAsync(BusyMachine.Timeout);

@@ -14,4 +14,5 @@ internal enum Allowances
     NoSnapshots = 64,
     EarlyReads = 128,
     SharedValues = 256,
+    DevelopmentBackup = 512,
 }

@@ -62,6 +62,12 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
 
         if (!hasGroups)
             yield break;
+        if (isDevelopment && options.Backup?.StartsWith("file:", StringComparison.OrdinalIgnoreCase) == false)
+        {
+            yield return (Allowances.DevelopmentBackup,
+                "Backup names a remote store in Development, so test data could enter the production backup. Move the setting to appsettings.Production.json");
+        }
+
         if (options.Replicas is null)
             yield return (Allowances.NoQuorum, "Replicas is missing, so a network partition could lose writes. Set the number of voters: usually 3, or 1 for a single process");
 

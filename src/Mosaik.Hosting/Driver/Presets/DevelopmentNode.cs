@@ -7,6 +7,7 @@ using Microsoft.Extensions.Logging;
 using Mosaik.Groups;
 using Mosaik.Hosting.Settings;
 using Mosaik.Monitoring.Driver;
+using Mosaik.Networking;
 
 namespace Mosaik.Hosting.Driver.Presets;
 
@@ -14,6 +15,10 @@ namespace Mosaik.Hosting.Driver.Presets;
 internal sealed partial class DevelopmentNode(IServiceProvider provider, string network) : IDisposable
 {
     private static readonly TimeSpan LoadTimeout = TimeSpan.FromSeconds(30), LoadPollInterval = TimeSpan.FromMilliseconds(10);
+
+    // Kubernetes, Azure Container Apps, Azure App Service, Amazon ECS, Cloud Run, Fly.io and Nomad set these environment variables.
+    private static readonly string[] PlatformVariables =
+        ["KUBERNETES_SERVICE_HOST", "CONTAINER_APP_NAME", "WEBSITE_INSTANCE_ID", "ECS_CONTAINER_METADATA_URI_V4", "K_SERVICE", "FLY_MACHINE_ID", "NOMAD_ALLOC_ID"];
 
     private readonly IHostEnvironment _environment = provider.GetRequiredService<IHostEnvironment>();
     private readonly ILogger _logger = provider.Logger;
@@ -29,8 +34,12 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     /// <summary>Returns the options with defaults for the settings that the application has omitted.</summary>
     public NetworkOptions AddDefaults(NetworkOptions options)
     {
-        if (!ClusterRequirements.CanFindPeers(options))
-            options = options with { Replicas = options.Replicas ?? 1 };
+        if (options.Replicas is null && !ClusterRequirements.CanFindPeers(options))
+        {
+            ThrowIfDeployed();
+            options = options with { Replicas = 1 };
+        }
+
         if (options is { Replicas: 1, BindAddresses: [], Relay.Urls: [], TransportFactory: null } && !ClusterRequirements.CanFindPeers(options))
         {
             options = options with
@@ -93,6 +102,19 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
 
     [LoggerMessage(9301, LogLevel.Debug, "The temporary files of the development node could not be deleted")]
     private static partial void LogCleanupFailed(ILogger logger, Exception error);
+
+    /// <summary>Refuses to assume a single process on a platform that runs replicas. A test or a cloud workspace with a project file is exempt.</summary>
+    private void ThrowIfDeployed()
+    {
+        var configuration = provider.GetService<IConfiguration>();
+        if (Array.Find(PlatformVariables, name => configuration?[name] is [_, ..]) is not { } variable
+            || IsTest || Directory.EnumerateFiles(_environment.ContentRootPath, "*.*proj").Any())
+            return;
+        throw new MosaikConfigurationException(
+            "Mosaik:Replicas",
+            $"is missing in a deployment ({variable} is set) whose environment is Development. Each replica would have separate data and grant the "
+            + "same locks. Use another environment name, or set Replicas to 1 if only one process runs and its data may be lost");
+    }
 
     private string CreateLocalDirectory(string name)
     {

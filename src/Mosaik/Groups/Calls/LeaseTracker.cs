@@ -21,6 +21,7 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
 
     private readonly SortedDictionary<ulong, (TimeSpan Renewal, TimeSpan ExpiresAt)> _leases = [];
     private TimeSpan _lastRenewal = TimeSpan.MinValue;
+    private bool _hasHadPeers;
 
     /// <summary>Gets the time at which this process must stop the work that its lease protects.</summary>
     public TimeSpan ValidUntil => SoleHolder is not null ? TimeSpan.MaxValue : _lastRenewal + (duration * 0.8);
@@ -51,9 +52,10 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
 
     /// <summary>
     /// This process's session while no other process can be a member; otherwise null. The sole holder's lease then survives any pause, such
-    /// as a breakpoint. All other leases expire immediately, because they belong to earlier runs of this process.
+    /// as a breakpoint. All other leases expire immediately, because they belong to earlier runs of this process. Once another
+    /// process has been a member, the other leases expire normally, because that process may be disconnected and still rely on its lease.
     /// </summary>
-    internal ulong? SoleHolder { get; set; }
+    internal ulong? SoleHolder { get; set => (field, _hasHadPeers) = (value, _hasHadPeers || value is null); }
 
     /// <summary>
     /// Records a renewal that the state machine has applied or loaded from a snapshot. A duplicate renewal does not extend the lease.
@@ -86,5 +88,6 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
         _leases.Where(lease => GetExpiration(lease.Key) <= now).Select(static lease => (lease.Key, lease.Value.Renewal));
 
     /// <summary>Returns the time at which a tracked lease expires.</summary>
-    internal TimeSpan GetExpiration(ulong holder) => SoleHolder is null ? _leases[holder].ExpiresAt : holder == SoleHolder ? TimeSpan.MaxValue : TimeSpan.Zero;
+    internal TimeSpan GetExpiration(ulong holder) =>
+        holder == SoleHolder ? TimeSpan.MaxValue : SoleHolder is null || _hasHadPeers ? _leases[holder].ExpiresAt : TimeSpan.Zero;
 }
