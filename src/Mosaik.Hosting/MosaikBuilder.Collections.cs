@@ -92,6 +92,10 @@ public sealed partial class MosaikBuilder
         var options = new CollectionOptions { Format = FormatOf(starter, section), IgnoreLateWrites = section.Value("IgnoreLateWrites", SwitchText.Parse, false) };
         options = Bind(starter, section, options, "IgnoreLateWrites");
         options = configure?.Invoke(options) ?? options;
+
+        // The live settings keep their format under AddMosaikCluster, and an application that writes them must open the same map.
+        if (options.Format is null && starter.Options is { Policy.IsStrict: true } && LiveSettings.Of(starter.Services).Any(settings => settings.Name == name))
+            options = options with { Format = DatumFormat.Postcard };
         if (options.Migration?.Source.Name is not { } source)
             return options;
         starter.AddMigrationSource(source);

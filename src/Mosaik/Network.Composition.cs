@@ -182,6 +182,7 @@ public sealed partial class Network
         var context = new StreamContext(Discovery, LoggerOf("Streams"))
         {
             Options = _options.Streams,
+            IsFormatImplicit = _options.Policy.IsFormatImplicit,
             RejectsUnsafeTickets = _options.Groups.Policy.IsStrict,
             DefaultFormat = _options.Format,
             Metrics = new StreamMetrics(MosaikDiagnostics.MeterOf(_options.MeterFactory), NetworkId),

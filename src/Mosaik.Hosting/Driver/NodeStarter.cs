@@ -155,7 +155,9 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
             CongestionControl = settings.CongestionControl ?? options.CongestionControl,
             MaxDatagramSize = settings.MaxDatagramSize ?? options.MaxDatagramSize,
         };
-        Options = ApplyPresets(name, registration.Configure(options));
+        var chosen = registration.Configure(options);
+        var isFormatImplicit = registration.IsCluster && (registration.Format ?? settings.Format) is null && chosen.Format == options.Format;
+        Options = ApplyPresets(name, chosen with { Policy = chosen.Policy with { IsFormatImplicit = isFormatImplicit } });
         if (AcceptsUnknownPeers(Options) && !settings.Allow.HasFlag(Allowances.OpenNetwork))
             HostingLog.NoNetworkKey(provider.Logger, registration.Section);
         return await Network.StartAsync(name, Options, _cancelStart.Token).ConfigureAwait(false);

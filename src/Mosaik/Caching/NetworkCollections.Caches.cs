@@ -3,6 +3,8 @@ using Mosaik.Codecs.Protocol;
 using Mosaik.Networking;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
+using Mosaik.Streams;
+using Mosaik.Streams.Driver;
 
 namespace Mosaik.Collections;
 
@@ -48,12 +50,13 @@ public sealed partial class NetworkCollections
         options.Validate();
         RequireKey<TKey>(nameof(TKey));
         var values = ValuesOf<TValue>(StoreId.From(name), options.Format);
-        var channel = $"cache/1/{name}/{string.Join('/', NamesOf([typeof(TKey), typeof(TValue)], values))}";
+        var channel = GetCacheChannel(name, NamesOf([typeof(TKey), typeof(TValue)], values));
         lock (_lock)
         {
             if (!_caches.TryGetValue(channel, out var driver))
             {
-                driver = new CacheDriver(name, channel, options, ValueForm<TKey>.Instance.Converter, values, _streams, _context, _logger);
+                var mismatch = FindPostcardVariant(name, typeof(TKey), values, usesNodeFormat: options.Format is null);
+                driver = new CacheDriver(name, channel, options, ValueForm<TKey>.Instance.Converter, values, mismatch, _streams, _context, _logger);
                 _caches.Add(channel, driver);
             }
             else if (driver.Values.Type != typeof(TValue))
@@ -82,6 +85,24 @@ public sealed partial class NetworkCollections
                 return default;
             _caches.Remove(driver.Channel);
             return driver.DisposeAsync(); // disposal starts under the lock, so the channel is released before the cache can be reopened
+        }
+    }
+
+    private static string GetCacheChannel(string name, string[] typeNames) => $"cache/1/{name}/{string.Join('/', typeNames)}";
+
+    /// <summary>Identifies the channel that a cache with another format has on nodes that use postcard.</summary>
+    private static FormatMismatch? FindPostcardVariant(string name, Type keyType, ValueCodec values, bool usesNodeFormat)
+    {
+        if (values.Format.IsPostcard)
+            return null;
+        try
+        {
+            var channel = GetCacheChannel(name, [WireNames.Of(keyType), WireNames.Of(values.Type)]);
+            return new FormatMismatch(NetworkStreams.BroadcastIdOf(channel), DatumFormat.Postcard.Name, values.Format.Name, usesNodeFormat);
+        }
+        catch (NotSupportedException)
+        {
+            return null; // the value type has no wire name, so no node can have opened the cache with postcard
         }
     }
 }

@@ -63,6 +63,13 @@ public sealed partial class NetworkStreams
         return new Broadcast<T>(this, _context, name, BroadcastIdOf(name), codec, options, mismatch: null);
     }
 
+    /// <summary>Joins the broadcast of a cache, whose name depends on the format of the cache's values.</summary>
+    internal Broadcast<T> JoinCacheBroadcast<T>(string name, IDatumCodec<T> codec, BroadcastOptions options, FormatMismatch? mismatch)
+    {
+        options.Validate();
+        return new Broadcast<T>(this, _context, name, BroadcastIdOf(name), codec, options, mismatch);
+    }
+
     internal void AddBroadcast(StreamId stream, ILingering broadcast)
     {
         lock (_lock)
@@ -105,5 +112,5 @@ public sealed partial class NetworkStreams
             return [.. _broadcasts.Values];
     }
 
-    private static StreamId BroadcastIdOf(string name) => StreamId.From($"broadcast/{name}");
+    internal static StreamId BroadcastIdOf(string name) => StreamId.From($"broadcast/{name}");
 }

@@ -9,6 +9,7 @@ using Mosaik.Networking.Driver;
 using Mosaik.Postcard;
 using Mosaik.Primitives;
 using Mosaik.Streams;
+using Mosaik.Streams.Driver;
 using Mosaik.Streams.Driver.Broadcasting;
 using Mosaik.Streams.Protocol.Broadcasting;
 using Mosaik.Waiting;
@@ -39,7 +40,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
     private volatile bool _isClosed;
 
     public CacheDriver(
-        string name, string channel, CacheOptions options, PostcardConverter keys, ValueCodec values,
+        string name, string channel, CacheOptions options, PostcardConverter keys, ValueCodec values, FormatMismatch? mismatch,
         NetworkStreams streams, GroupsContext context, ILogger logger)
     {
         (Name, Channel, Options, Values, _context, _logger) = (name, channel, options, values, context, logger);
@@ -54,7 +55,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         Warm = new Completion(context.Scheduler);
         Metrics = new CacheMetrics(context.Meter, context.NetworkId, _displayName);
         var codec = new CacheCodec(keys, values, LogUndecodable, LogIncompatible);
-        _broadcast = streams.Broadcast(channel, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false });
+        _broadcast = streams.JoinCacheBroadcast(channel, codec, new BroadcastOptions { Tickets = options.Tickets, AffectsReadiness = false }, mismatch);
         _broadcast.HasDataToDeliver = HasWritten;
         SyncWithCatalog();
         ProcessOutputs();

@@ -12,6 +12,9 @@ internal sealed record NodePolicy
     /// <summary>Whether the node refuses risky configurations that other nodes only warn about. <c>AddMosaikCluster</c> sets this property.</summary>
     public bool IsStrict { get; init; }
 
+    /// <summary>Whether the node's format is JSON only because that is the default of <c>AddMosaikCluster</c>.</summary>
+    public bool IsFormatImplicit { get; init; }
+
     /// <summary>Whether a local read throws until its collection has been online.</summary>
     public bool RejectsEarlyReads { get; init; }
 

@@ -74,6 +74,7 @@ internal sealed partial class ConsumerDriver<T>
     {
         using var stopping = Context.Stopping.UnsafeRegister(
             static self => ((ConsumerDriver<T>)self!).BeginStop(), this);
+        using var formatGuard = Options.Mismatch is { } mismatch ? new FormatGuard(Context, StreamId, mismatch) : null;
         using (var producers = Context.Discovery.FollowStream(StreamId, _signal, _alias))
         using (var mismatched = Options.Mismatch is { } other ? Context.Discovery.FollowStream(other.Id, _signal, null) : null)
         using (var rtts = Context.Discovery.FollowPeers(_signal))
@@ -86,7 +87,7 @@ internal sealed partial class ConsumerDriver<T>
                     while (producers.TryTake(out var delta))
                         Apply(delta!, rtts); // not null if TryTake succeeds
                     while (mismatched is not null && mismatched.TryTake(out var delta))
-                        ReportMismatch(delta!, Options.Mismatch!); // mismatched is non-null only if Mismatch is set
+                        ReportMismatch(delta!, Options.Mismatch!, formatGuard!); // mismatched is non-null only if Mismatch is set
                     EvaluateDue(rtts);
                     if (producers.IsEnded)
                         break;
@@ -160,12 +161,13 @@ internal sealed partial class ConsumerDriver<T>
     }
 
     /// <summary>Reports a producer that uses a different format. Each producer is reported only once while it advertises the stream.</summary>
-    private void ReportMismatch(StreamPeerDelta delta, FormatMismatch mismatch)
+    private void ReportMismatch(StreamPeerDelta delta, FormatMismatch mismatch, FormatGuard guard)
     {
         if (delta.Kind == StreamPeerDeltaKind.Removed)
             _mismatched.Remove(delta.PeerId);
         if (delta.Kind == StreamPeerDeltaKind.OwnEntryChanged || delta.Entry is not { } entry || entry.HasStream(StreamId) || !_mismatched.Add(delta.PeerId))
             return;
+        guard.Activate();
         StreamsLog.OtherFormat(Context.Logger, Name, delta.PeerId, mismatch.ProducerFormat, mismatch.ConsumerFormat);
         ReportLoss(delta.PeerId, DatumLossCause.Undecodable, $"The producer uses the format {mismatch.ProducerFormat}, and this consumer uses {mismatch.ConsumerFormat}.");
     }

@@ -23,6 +23,9 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
     /// <inheritdoc cref="NetworkOptions.Format"/>
     public DatumFormat DefaultFormat { get; init; } = DatumFormat.Postcard;
 
+    /// <summary>Whether <see cref="DefaultFormat"/> is JSON only because that is the default of <c>AddMosaikCluster</c>.</summary>
+    public bool IsFormatImplicit { get; init; }
+
     public bool RejectsUnsafeTickets { get; init; }
 
     /// <summary>The frame pool for encoded messages.</summary>

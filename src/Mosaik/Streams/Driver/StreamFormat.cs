@@ -23,7 +23,8 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
     {
         var format = given ?? (typeof(T).IsAssignableTo(typeof(IDatum<T>)) ? DatumFormat.Postcard : nodeFormat);
         var other = format.IsPostcard ? DatumFormat.Json() : DatumFormat.Postcard;
-        return new(IdOf(stream, format), format.IsPostcard ? null : format.GetCodec<T>(), new FormatMismatch(IdOf(stream, other), other.Name, format.Name));
+        var mismatch = new FormatMismatch(IdOf(stream, other), other.Name, format.Name, UsesNodeFormat: given is null && format == nodeFormat);
+        return new(IdOf(stream, format), format.IsPostcard ? null : format.GetCodec<T>(), mismatch);
     }
 
     /// <summary>
@@ -45,4 +46,5 @@ internal readonly record struct StreamFormat<T>(StreamId Id, IDatumCodec<T>? Cod
 /// <param name="Id">The stream's id under the producer's format.</param>
 /// <param name="ProducerFormat">The name of the producer's format.</param>
 /// <param name="ConsumerFormat">The name of the consumer's format.</param>
-internal sealed record FormatMismatch(StreamId Id, string ProducerFormat, string ConsumerFormat);
+/// <param name="UsesNodeFormat">Whether the consumer's format is the node's default.</param>
+internal sealed record FormatMismatch(StreamId Id, string ProducerFormat, string ConsumerFormat, bool UsesNodeFormat);

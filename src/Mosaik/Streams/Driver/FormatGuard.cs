@@ -1,0 +1,58 @@
+using Mosaik.Diagnostics;
+using Mosaik.Discovery;
+using Mosaik.Discovery.Driver.Readiness;
+using Mosaik.Discovery.Protocol.Readiness;
+using Mosaik.Primitives;
+
+namespace Mosaik.Streams.Driver;
+
+/// <summary>
+/// Reports peers whose messages a consumer cannot receive because the peers use another format. If the application has not chosen its
+/// format, the guard also halts the rolling update that introduces the difference.
+/// </summary>
+internal sealed class FormatGuard(StreamContext context, StreamId stream, FormatMismatch mismatch) : IReadinessComponent, IDisposable
+{
+    private IDisposable? _findings;
+
+    public string Kind => "stream";
+
+    public string Name => stream.Describe();
+
+    public bool AffectsReadiness => context.IsFormatImplicit && mismatch.UsesNodeFormat;
+
+    private IEnumerable<PeerInfo> Producers => context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => peer.Id != context.LocalId && !peer.Entry.HasStream(stream));
+
+    /// <summary>Starts reporting. The consumer calls this method at the first mismatch, so that other consumers add no work to health checks.</summary>
+    public void Activate()
+    {
+        if (_findings is not null)
+            return;
+        _findings = context.Discovery.Driver.Node.Findings.Register(ReadFindings);
+        context.Discovery.Driver.Readiness.Add(this);
+    }
+
+    /// <summary>Ignores producers that started after this node, so that a rollback does not take the serving replicas out of service.</summary>
+    public ComponentReadiness Check(ReadinessContext node) => Producers.Any(peer => peer.StartedAt < context.Discovery.Driver.Local.Entry.StartedAt)
+        ? ComponentReadiness.NotReady(
+            "uses JSON, the default of AddMosaikCluster, but running nodes use postcard, the default of AddMosaik. To exchange messages with these "
+            + "nodes, set Mosaik:Format to Postcard. To change the format and lose messages during the update, set it to Json")
+        : ComponentReadiness.Ready;
+
+    public void Dispose()
+    {
+        if (_findings is null)
+            return;
+        _findings.Dispose();
+        context.Discovery.Driver.Readiness.Remove(this);
+    }
+
+    private IEnumerable<Finding> ReadFindings()
+    {
+        if (!Producers.Any())
+            yield break;
+        yield return new Finding(
+            "format-mismatch", FindingLevel.Degraded, $"{Name} is open with two formats.", $"Some nodes use {mismatch.ProducerFormat}, and others use {mismatch.ConsumerFormat}.",
+            "Nodes with different formats do not receive each other's messages or cache updates.",
+            "Set the same Format on all nodes. The default is Postcard with AddMosaik, and Json with AddMosaikCluster.");
+    }
+}
