@@ -36,9 +36,9 @@ public sealed partial class GroupCommandTests : IAsyncLifetime
     {
         await SetAsync((await StartAsync(Safety.Majority(1), "a"))[0], "key", "value");
         var progress = _running[0].Collections.Register<string>($"{Name}.migration-00000000", new() { Safety = Safety.Majority(1), WriteTimeout = BusyMachine.Timeout });
-        await progress.SetAsync("copying 1 - 0 0");
+        await progress.WriteAsync("copying 1 - 0 0");
         await FailAsync("has not finished copying", "group", "backup", Name, PathOf("backup"), "--data", PathOf("a"));
-        await progress.SetAsync("complete 1 - 1 1");
+        await progress.WriteAsync("complete 1 - 1 1");
         await SucceedAsync("group", "backup", Name, PathOf("backup"), "--data", PathOf("a"));
     }
 

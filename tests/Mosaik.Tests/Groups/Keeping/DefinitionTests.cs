@@ -133,7 +133,7 @@ public sealed class DefinitionTests : IDisposable
         Assert.All(groups, static group => Assert.Contains("as \"Lines\", but this node opens it as \"Lines (json)\"", group.MissingVoters, StringComparison.Ordinal));
         foreach (var map in maps)
             await AssertSuspendedAsync(map, "format::json");
-        Assert.Contains("[WireName]", groups[0].MissingVoters, StringComparison.Ordinal);
+        Assert.Contains("set Mosaik:Format to Postcard", groups[0].MissingVoters, StringComparison.Ordinal);
 
         var watching = maps[1].WatchAsync().FirstAsync().AsTask();
         await maps[0].DisposeAsync();
