@@ -16,7 +16,10 @@ internal static class FaultyStoreScenario
         world.Retention = TimeSpan.FromSeconds(random.Pick(4, 12, 600));
         world.Limits = new BackupLimits
         {
-            ChunkBytes = random.Pick(128, 1024), LogObjectBytes = random.Pick(24, 200), BufferBytes = random.Pick(400, 100_000), ReservedBytes = 256,
+            ChunkBytes = random.Pick(128, 1024),
+            LogObjectBytes = random.Pick(24, 200),
+            BufferBytes = random.Pick(400, 100_000),
+            ReservedBytes = 256,
             SnapshotAfterBytes = random.Pick(4, 20) * LogChain.RequestCost,
         };
         var cluster = await world.DeployAsync();

@@ -95,7 +95,10 @@ public sealed class BackupFormatTests : IDisposable
                 await world.DelayAsync(seconds);
                 await using var node = await world.Discovery.StartAsync(configure: options => options with
                 {
-                    Replicas = 1, Backup = Url, RestoreFrom = source, Random = new SimulationRandom((ulong)revisions.Count),
+                    Replicas = 1,
+                    Backup = Url,
+                    RestoreFrom = source,
+                    Random = new SimulationRandom((ulong)revisions.Count),
                 });
                 var table = node.Collections.Table<int, int>("table");
                 await world.UntilAsync(() => node.CheckReadiness().IsReady, 60, "the node is ready");
