@@ -43,6 +43,9 @@ public sealed partial class Table<TKey, TValue>
         if (chain is null || followers.Count == 0)
             return CommitAsync(proposal, chain: null, timeout, discarded, cancellationToken);
 
+        Contention.Waiter[] callers = [first, .. followers];
+        chain.IsWithdrawn = () => Array.Exists(callers, static caller => caller.IsCanceled);
+
         // The queue must not advance before the outcome is known, even if the first caller cancels. A follower could otherwise commit twice.
         _driver.Contention.Retain(first);
         var outcome = new Completion<ulong?>(_context.Scheduler);

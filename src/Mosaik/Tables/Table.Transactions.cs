@@ -72,7 +72,7 @@ public sealed partial class Table<TKey, TValue>
                 if (contended is { Pause.Ticks: > 0 } yielding)
                     await new Signal(_context.Scheduler, _context.TimeProvider).WaitAsync(yielding.Pause, cancellationToken).ConfigureAwait(false);
                 waiter ??= _driver.Contention.Join(
-                    contended?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From, CreateChainedAttempt(transaction, cancellationToken));
+                    contended?.Key ?? FindStaleKey(proposal) ?? proposal.Conditions[0].From, CreateChainedAttempt(transaction, cancellationToken), cancellationToken);
                 if (await waiter.Turn.WaitAsync(cancellationToken).ConfigureAwait(false) is { } chained)
                     return new Revision(chained);
             }

@@ -107,6 +107,31 @@ public sealed class TransactionChainTests : IDisposable
     });
 
     [Fact]
+    public void A_chain_is_not_resent_with_a_canceled_transaction() => _world.Run(async () =>
+    {
+        var tables = await OpenAsync();
+        var leader = Array.FindIndex(tables, static table => table.Shared.Group.IsLeader);
+        var table = tables[(leader + 1) % 3];
+        await table.SetAsync(HotKey, 0);
+        using var stop = new CancellationTokenSource();
+        var increments = Enumerable.Range(0, 5).Select(_ => table.TransactAsync<int>(Increment).AsTask()).ToArray();
+        var canceled = table.TransactAsync(
+            t =>
+            {
+                // Only a transaction in a chain sees increments that are not committed yet.
+                if (Increment(t) > table.Find(HotKey)?.Value + 1)
+                    _world.Isolate(_nodes[leader]);
+            },
+            stop.Token).AsTask();
+        await _world.DelayAsync(TimeSpan.FromMilliseconds(100));
+        stop.Cancel();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => canceled);
+        Assert.Equal(Enumerable.Range(1, 5), (await Task.WhenAll(increments)).Order());
+        Assert.Equal(5, (await table.GetAsync(HotKey))?.Value);
+    });
+
+    [Fact]
     public void A_transaction_that_keeps_conflicting_on_another_row_does_not_fail_its_predecessors() => _world.Run(async () =>
     {
         var table = (await OpenAsync())[0];

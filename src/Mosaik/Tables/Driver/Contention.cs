@@ -65,13 +65,13 @@ internal sealed class Contention(GroupsContext context)
     /// Adds a transaction to a key's queue. The caller must call <see cref="Leave"/> afterwards. A transaction joins at most one queue,
     /// which rules out deadlocks.
     /// </summary>
-    public Waiter Join(byte[] key, Func<TableState, Proposal?> attempt)
+    public Waiter Join(byte[] key, Func<TableState, Proposal?> attempt, CancellationToken cancellationToken)
     {
         lock (_lock)
         {
             if (!_queues.TryGetValue(key, out var queue))
                 _queues[key] = queue = [];
-            var waiter = new Waiter(key, attempt, context.Scheduler);
+            var waiter = new Waiter(key, attempt, context.Scheduler, cancellationToken);
             queue.AddLast(waiter.Node);
             if (queue.Count == 1)
                 waiter.Turn.TrySetResult(null);
@@ -109,9 +109,11 @@ internal sealed class Contention(GroupsContext context)
     }
 
     /// <summary>A transaction's entry in a key's queue.</summary>
-    internal sealed class Waiter(byte[] key, Func<TableState, Proposal?> attempt, TaskScheduler scheduler)
+    internal sealed class Waiter(byte[] key, Func<TableState, Proposal?> attempt, TaskScheduler scheduler, CancellationToken cancellationToken)
     {
         public byte[] Key => key;
+
+        public bool IsCanceled => cancellationToken.IsCancellationRequested;
 
         /// <summary>Runs the transaction's function on the pending state of a chain.</summary>
         public Func<TableState, Proposal?> Attempt => attempt;

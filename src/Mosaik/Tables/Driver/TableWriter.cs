@@ -149,7 +149,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
             _isRetrying = isRetry;
             var proposals = new Proposal[_proposalCount];
             Array.Fill(proposals, NoOp);
-            foreach (var live in Calls.Build<Call?>(static call => call, null))
+            foreach (var live in Calls.Build<Call?>(static call => call.Chain?.IsWithdrawn() == true ? null : call, null))
                 live?.Proposals.CopyTo(proposals, live.Position);
             var batch = new TableCommand.Batch(_number, proposals);
             return proposals is [var only] && ReferenceEquals(only, ClearAll) ? new TableCommand.Clear()

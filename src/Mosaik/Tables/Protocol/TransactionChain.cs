@@ -37,6 +37,9 @@ internal sealed class TransactionChain
     /// <summary>The sort key of the temporary row that stops a chain if another writer has removed the hot row. No real key has this encoding.</summary>
     public static byte[] GuardKey { get; } = [0xff];
 
+    /// <summary>Whether a caller has canceled its transaction, so that the chain must not be sent or resent.</summary>
+    public Func<bool> IsWithdrawn { get; set; } = static () => false;
+
     /// <summary>Starts a chain, or returns null if the first transaction must be committed alone.</summary>
     public static TransactionChain? Start(TableState committed, byte[] hotKey, Proposal first, int maxBytes) =>
         committed.Items.Find(hotKey) is { Owner: 0 } hotRow && new TransactionChain(committed, hotRow, maxBytes) is var chain && chain.TryAdd(first) ? chain : null;
@@ -81,9 +84,12 @@ internal sealed class TransactionChain
         return [CreateGuard(), .. links, new([], [new(WriteKind.Remove, GuardKey, [])])];
     }
 
-    /// <summary>Reads the chain's part of a batch reply. Returns the first transaction's revision, or null if the chain was rejected.</summary>
+    /// <summary>Reads the chain's part of a batch reply. Returns the first transaction's revision, or null if the chain was not applied.</summary>
     public ulong? Complete(byte[] reply, int firstProposal)
     {
+        // The first transaction always changes a row, so the outcome 0 belongs to a no-op that has replaced a withdrawn chain.
+        if (TableCore.OutcomeOf(reply, firstProposal + 1) == 0)
+            return null;
         for (var i = 0; i < _links.Count; i++)
             _links[i].Pending.Revision = TableCore.OutcomeOf(reply, firstProposal + 1 + i);
         return GetRevision(0);
