@@ -98,7 +98,8 @@ public sealed class WorkQueueBuilder<T>
     /// <summary>Adds headers, such as the current tenant, to the jobs and stored schedules that the application creates.</summary>
     /// <param name="addHeaders">
     /// Receives the root service provider and the headers. The callback runs in the caller's execution context, so it can use
-    /// <c>IHttpContextAccessor</c>. <see cref="JobOptions.Headers"/> overrides the values.
+    /// <c>IHttpContextAccessor</c>. For a recurring job, the callback runs outside any request.
+    /// <see cref="JobOptions.Headers"/> overrides the values.
     /// </param>
     /// <returns>This builder.</returns>
     public WorkQueueBuilder<T> AddHeaders(Action<IServiceProvider, IDictionary<string, string>> addHeaders)

@@ -21,7 +21,7 @@ public sealed partial class WorkQueue<T>
 
     /// <summary>
     /// Cancels a job in all consumer groups, so that no further attempt is assigned. A running handler is signaled through its token, and
-    /// may still complete the job. A dead letter is deleted.
+    /// may still complete the job. A dead letter is deleted. If the result is true, the id can be enqueued again at once.
     /// </summary>
     /// <returns>False if the job is unknown, has finished or was already canceled.</returns>
     /// <inheritdoc cref="GetStatusAsync" path="/param|/exception"/>

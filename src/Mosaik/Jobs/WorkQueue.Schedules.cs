@@ -55,5 +55,5 @@ public sealed partial class WorkQueue<T>
     /// <inheritdoc cref="ScheduleCore.Declare"/>
     internal void DeclareSchedules(string? application, params IEnumerable<(ScheduleDeclaration Schedule, Func<DateTimeOffset, T> CreateValue)> declarations) =>
         Driver.Schedules.Declare(
-            application, declarations.Select(item => item.Schedule with { CreateJob = at => PrepareJob(item.CreateValue(at), item.Schedule.JobOptions, span: null) }));
+            application, declarations.Select(item => item.Schedule with { CreateJob = at => PrepareJob(item.CreateValue(at), AddAmbientHeaders(item.Schedule.JobOptions), span: null) }));
 }

@@ -14,6 +14,7 @@ internal sealed class QueueModel
     private readonly SortedDictionary<string, (long Number, JobState Outcome, long EndedAt)> _ids = new(StringComparer.Ordinal);
     private readonly Dictionary<ulong, long> _renewals = [];
     private readonly SortedSet<string> _groups = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _canceledIds = new(StringComparer.Ordinal);
     private long _time, _limit, _windowMs;
     private ulong _outboxToken;
 
@@ -90,7 +91,7 @@ internal sealed class QueueModel
     {
         var body = new JobBody(added.Body);
         var (id, key) = (JobBody.TextOf(body.Id), JobBody.TextOf(body.Key));
-        var isDuplicate = id is not null && _ids.ContainsKey(id)
+        var isDuplicate = id is not null && _ids.ContainsKey(id) && !_canceledIds.Contains(id)
             && (details.IfExists == JobConflict.Ignore || (details.IfExists == JobConflict.ReplaceIfFinished && Jobs.Exists(job => job.Id == id && !job.IsDead)));
         Check((result == JobReply.Ignored) == (isDuplicate || added.Occurrence is not null), "exactly the duplicates are ignored", details);
         Check(result != JobReply.GroupFull || IsSubscribed("b"), "a quota blocks only subscribed types", details);
@@ -101,6 +102,7 @@ internal sealed class QueueModel
         {
             Change(job => job.Id == id, job => Withdraw(job, cancels: false));
             _ids[id] = (LastNumber, JobState.Completed, 0);
+            _canceledIds.Remove(id);
         }
 
         foreach (var group in _groups.Where(IsSubscribed))
@@ -134,7 +136,10 @@ internal sealed class QueueModel
         switch (control.Verb)
         {
             case ControlVerb.Cancel:
-                return Change(job => job.Id == control.Id && !job.IsCanceled, job => Withdraw(job, cancels: true));
+                var canceled = Change(job => job.Id == control.Id && !job.IsCanceled, job => Withdraw(job, cancels: true));
+                if (canceled > 0 && control.Id is { } id)
+                    _canceledIds.Add(id);
+                return canceled;
             case ControlVerb.Remove:
                 return Change(Select(control.Group, control.State, control.Number), job => Withdraw(job, cancels: true));
             case ControlVerb.RunNow:

@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
 using Mosaik.Groups;
 using Mosaik.Jobs;
+using Mosaik.Jobs.Protocol.Schedules;
 
 namespace Mosaik.Tests.Jobs;
 
@@ -56,6 +57,34 @@ public sealed partial class WorkQueueTests
         Assert.Equal("012345", string.Concat(jobs.Select(queue.GetValue)));
         Assert.Equal(headers, jobs[0].Headers);
         Assert.Throws<ArgumentException>(() => new JobOptions { Headers = new Dictionary<string, string> { ["large"] = new('x', 4096) } });
+    });
+
+    [Theory, InlineData(0), InlineData(60)]
+    public void A_canceled_id_can_be_enqueued_again_once(int delaySeconds) => _world.Run(async () =>
+    {
+        var (queue, options) = ((await OpenAsync(1))[0], new JobOptions { Id = "id" });
+        Collect(queue, handler: (job, stop) => job.Value == "old" ? EndlessAsync(job, stop) : Task.CompletedTask);
+        await queue.EnqueueAsync("old", options with { Delay = TimeSpan.FromSeconds(delaySeconds) });
+        await PassAsync(1);
+
+        Assert.True(await queue.CancelAsync("id"));
+        Assert.True(await queue.EnqueueAsync("new", options));
+        Assert.Equal(JobState.Completed, (await queue.WaitAsync("id"))?.State);
+        Assert.False(await queue.CancelAsync("id"));
+        Assert.False(await queue.EnqueueAsync("duplicate", options));
+    });
+
+    [Fact]
+    public void Recurring_jobs_get_the_ambient_headers() => _world.Run(async () =>
+    {
+        var queue = (await OpenAsync(1))[0];
+        queue.HeaderSource = static headers => headers["tenant"] = "7";
+        var seen = Collect(queue);
+        queue.DeclareSchedules("shop", (ScheduleDeclaration.Create("tick", "*/5 * * * * *"), static _ => "tick"));
+        await PassAsync(20);
+
+        Assert.InRange(seen.Count, 3, 4);
+        Assert.All(seen, static job => Assert.Equal("7", job.Headers["tenant"]));
     });
 
     [Fact]

@@ -54,6 +54,9 @@ internal sealed class JobIds
         Set(entry.Copies > 1 ? entry with { Copies = entry.Copies - 1 } : Finish(entry, now));
     }
 
+    /// <summary>Stops deduplicating a known id until its next job. The status of the current job stays available.</summary>
+    public void AllowReuse(string id) => Set(_known[id] with { IsReusable = true });
+
     public void RecordError(StoredJob job, string error)
     {
         if (Find(job.ReadId()) is { } entry && entry.Number == job.Number)
@@ -86,7 +89,9 @@ internal sealed class JobIds
 /// <param name="Attempts">The attempts in the consumer group that had the outcome.</param>
 /// <param name="FinishedAt">The time at which the last copy left the queue.</param>
 /// <param name="Error">The beginning of the last error.</param>
-internal sealed record IdEntry(string Id, int Copies, long Time, long Number, JobState Outcome, int Attempts = 0, long FinishedAt = 0, string Error = "");
+/// <param name="IsReusable">Whether the job was canceled by its id. Commands may depend on this field, because it is always false at level 1.</param>
+internal sealed record IdEntry(
+    string Id, int Copies, long Time, long Number, JobState Outcome, int Attempts = 0, long FinishedAt = 0, string Error = "", bool IsReusable = false);
 
 /// <summary>The fields of an <see cref="IdEntry"/> that a snapshot of level 1 stores.</summary>
 internal readonly record struct KnownId(string Id, int Copies, long Time);

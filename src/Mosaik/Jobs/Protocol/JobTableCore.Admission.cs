@@ -66,7 +66,7 @@ internal sealed partial class JobTableCore
     {
         var id = JobBody.TextOf(new JobBody(job.Body).Id);
         var known = _ids.Find(id);
-        if (known is not null && (details.IfExists == JobConflict.Ignore || (details.IfExists == JobConflict.ReplaceIfFinished && IsActive(known))))
+        if (known is { IsReusable: false } && (details.IfExists == JobConflict.Ignore || (details.IfExists == JobConflict.ReplaceIfFinished && IsActive(known))))
             return JobReply.Ignored;
         if (job.Occurrence is { } due && (due.At > Time || due.At <= FindSchedule(due.Name)?.At || _storedSchedules.ContainsKey(due.Name)))
             return JobReply.Ignored;

@@ -38,7 +38,10 @@ internal sealed partial class JobTableCore
         switch (control.Verb)
         {
             case ControlVerb.Cancel when _ids.Find(control.Id) is { } entry:
-                return Withdraw(entry, Withdrawal.Canceled);
+                var canceled = Withdraw(entry, Withdrawal.Canceled);
+                if (canceled > 0)
+                    _ids.AllowReuse(entry.Id);
+                return canceled;
             case ControlVerb.Remove:
                 return SelectGroups(control.Group).Sum(group => RemoveJobs(group, control.State, control.Number));
             case ControlVerb.RunNow:
