@@ -106,6 +106,9 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         var reader = other.Collections.Table<string, int>("orders", LongTimeout with { Role = GroupRole.Learner });
         var mail = other.Jobs.WorkQueue<int>("mail", new() { Role = GroupRole.Learner, WriteTimeout = BusyMachine.Timeout });
         await orders.SetAsync("x", 1);
+        await UntilAsync(() => File.Exists(Path.Combine(directory, "owner")));
+        var early = DateTimeOffset.UtcNow;
+        await UntilAsync(() => DateTimeOffset.UtcNow > early.AddMilliseconds(1));
         await cards.SetAsync(7, "k", new Card("Ann"));
         await mail.EnqueueAsync(1);
         await UntilBackedUpAsync();
@@ -113,10 +116,11 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         await RunAsync(2, "either the name of a group or --all", "backup", "restore", "--to", time);
         await RunAsync(2, "time zone", "backup", "restore", "orders", "--to", "2026-12-27T10:00");
         await RunAsync(1, "nothing was changed", "backup", "restore", "--all", "--yes", "--to", time);
+        await RunAsync(1, "precedes its first backup", "backup", "restore", "cards", "--yes", "--to", $"{early:O}", "--collection-secret", "s");
         await reader.SetAsync("x", 0);
         await cards.ClearAsync();
 
-        await RunAsync(0, "restored 3 groups", "backup", "restore", "--all", "--yes", "--to", time, "--collection-secret", "s", "--group-key", "g");
+        await RunAsync(0, "orders, restore that group to 2", "backup", "restore", "--all", "--yes", "--to", time, "--collection-secret", "s", "--group-key", "g");
 
         Assert.Equal((1, 1), (reader.Find("x")?.Value, cards.Count));
         await mail.EnqueueAsync(2);

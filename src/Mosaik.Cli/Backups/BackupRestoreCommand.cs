@@ -2,8 +2,11 @@ using System.CommandLine;
 using Mosaik.Cli.Cluster;
 using Mosaik.Cli.Commands;
 using Mosaik.Groups.Backups.Protocol;
+using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Operations;
+using Mosaik.Networking;
+using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Backups;
 
@@ -12,6 +15,8 @@ internal static class BackupRestoreCommand
 {
     // Groups are restored concurrently, so that the application sees a mix of old and restored groups only briefly.
     private const int ConcurrentRestores = 8;
+
+    private static readonly TimeSpan DefaultCopyTimeout = TimeSpan.FromHours(1);
 
     private static readonly Argument<string?> Group = new("GROUP")
     {
@@ -55,7 +60,6 @@ internal static class BackupRestoreCommand
         await ClusterCommands.ConfirmAsync(parsed, ListRisks(time, chosen.Count), cancellation);
 
         var errors = parsed.InvocationConfiguration.Error;
-        await errors.WriteLineAsync($"to undo this restore, run the command again with --to {BackupCommands.FormatTime(TimeProvider.System.GetUtcNow())}");
         var restored = 0;
         foreach (var batch in chosen.Chunk(ConcurrentRestores))
         {
@@ -65,9 +69,13 @@ internal static class BackupRestoreCommand
 
         if (restored < chosen.Count)
             throw new ToolException($"{restored} of {Phrases.Count(chosen.Count, "group")} restored; correct the cause, and run the command again");
-        if (!await session.WaitUntilAsync(chosen.ConvertAll(static leader => leader.Group), members => members.All(HasRestoredData), cancellation))
+        await errors.WriteLineAsync("the backup is loaded; waiting until all members have copied the data");
+        var timeout = parsed.GetValue(ClusterCommands.Wait) ?? DefaultCopyTimeout;
+        if (!await session.WaitUntilAsync(chosen.ConvertAll(static leader => leader.Group), members => members.All(HasRestoredData), timeout, cancellation))
             throw new ToolException("the backup was loaded, but not every member has copied the data yet; run 'mosaik status'");
         await errors.WriteLineAsync($"restored {Phrases.Count(restored, "group")} to {BackupCommands.FormatTime(time)}");
+        foreach (var leader in chosen)
+            await errors.WriteLineAsync($"to undo the restore of {leader.Title}, restore that group to {await DescribeUndoTimeAsync(session.Client, leader, cancellation)}");
         return ExitCode.Success;
 
         bool HasRestoredData(MemberReport member) => member.Has(MemberReportFlags.HasLeader) && !member.Has(MemberReportFlags.IsSuspended)
@@ -82,7 +90,25 @@ internal static class BackupRestoreCommand
             : leader.DisconnectedVoters is [var absent, ..] ? $"its voter {session.NameOf(absent.PeerId)} is not connected"
             : session.BlockerOf(leader);
         var (plan, refusal) = blocker is null ? await session.Client.PlanRestoreAsync(leader, time, cancellation) : (null, blocker);
-        return new Step(leader, plan, refusal);
+
+        // With --all, a group that was first written later must become empty. For a named group, such a time is almost always a mistake.
+        return plan is { Time: 0, Exclusion: null } && !session.Node.Parsed.GetValue(All)
+            ? new Step(leader, null, "the time precedes its first backup; check the time zone, and see 'mosaik backup list'")
+            : new Step(leader, plan, refusal);
+    }
+
+    private static async Task<string> DescribeUndoTimeAsync(ClusterClient client, MemberReport leader, CancellationToken cancellation)
+    {
+        const string Unknown = "the end of the replaced period in 'mosaik backup list'";
+        try
+        {
+            var current = (await client.ListGroupsAsync(leader.Node, cancellation)).Find(member => member.Group == leader.Group);
+            return current is not null && await client.GetUndoTimeAsync(current, cancellation) is { } time ? BackupCommands.FormatTime(time) : Unknown;
+        }
+        catch (Exception error) when (error is LinkException or MosaikTimeoutException)
+        {
+            return Unknown; // the restore has succeeded, so the command must not fail
+        }
     }
 
     private static IEnumerable<string> ListRisks(DateTimeOffset time, int groups)

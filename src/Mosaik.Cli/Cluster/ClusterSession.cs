@@ -61,12 +61,15 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
     /// <summary>
     /// Polls the nodes until the member reports of every listed group satisfy <paramref name="isDone"/>. Returns false on timeout.
     /// </summary>
-    public async Task<bool> WaitUntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, CancellationToken cancellation)
+    public Task<bool> WaitUntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, CancellationToken cancellation) =>
+        WaitUntilAsync(groups, isDone, wait, cancellation);
+
+    public async Task<bool> WaitUntilAsync(List<GroupId> groups, Func<MemberReport[], bool> isDone, TimeSpan timeout, CancellationToken cancellation)
     {
         var startedAt = TimeProvider.System.GetTimestamp();
         while ((await QueryMembersAsync(null, cancellation)).Count(members => groups.Contains(members[0].Group) && isDone(members)) < groups.Count)
         {
-            if (TimeProvider.System.GetElapsedTime(startedAt) > wait)
+            if (TimeProvider.System.GetElapsedTime(startedAt) > timeout)
                 return false;
             await _watcher.NextAsync(cancellation);
         }

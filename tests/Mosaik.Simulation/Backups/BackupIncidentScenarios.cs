@@ -11,7 +11,8 @@ internal static class BackupIncidentScenarios
 
     public static IWorld World { get; } = new BackupWorldKind(
         "backup-incidents", "the store fails during a stop or loses objects, and restores are interrupted or repeated",
-        StopDuringOutageAsync, LoseChunkAsync, DamageOwnerAsync, RestoreCopyTwiceAsync, RestoreIntoGapAsync, CrashDuringRestoreAsync);
+        StopDuringOutageAsync, LoseChunkAsync, DamageOwnerAsync, RestoreCopyTwiceAsync, RestoreIntoGapAsync, CrashDuringRestoreAsync,
+        MistypeDestinationAsync, RejectSnapshotsAsync);
 
     private static async Task StopDuringOutageAsync(BackupWorld world)
     {
@@ -95,6 +96,31 @@ internal static class BackupIncidentScenarios
         await world.ExpectBackedUpAsync(cluster);
 
         static bool HasLoaded(BackupPod pod) => pod.Driver.Backup?.Raft?.LogPosition.Index.IsZero == false;
+    }
+
+    private static async Task MistypeDestinationAsync(BackupWorld world)
+    {
+        var cluster = await DeployAndBackUpAsync(world, replicas: 3);
+        world.Settings = world.Settings with { Backup = OtherUrl };
+        world.OtherStore.IsDown = static _ => true;
+        await world.RestartAsync(cluster, [cluster.First(static pod => !pod.Status.IsLeader)], crashes: false);
+        await world.PassAsync(1);
+        world.Require(cluster[^1].Reports("backup-check"), Reported, "the follower does not report its destination");
+        world.OtherStore.IsDown = static _ => false;
+        await world.PassAsync(11);
+        world.Require(!cluster[^1].Reports("backup-check"), Reported, "the finding remains");
+        await world.EventuallyAsync(() => cluster[^1].Reports("backup-lag"), Reported, "the follower reports that its destination is empty");
+    }
+
+    private static async Task RejectSnapshotsAsync(BackupWorld world)
+    {
+        world.Limits = new BackupLimits { SnapshotAfterBytes = 4 * LogChain.RequestCost };
+        var cluster = await DeployAndBackUpAsync(world, replicas: 1);
+        world.Store.IsDown = static name => name.Contains("/state/0", StringComparison.Ordinal);
+        await world.WriteAsync(cluster, count: 25, interval: 2);
+        world.Require(cluster[0].Reports("backup-snapshot"), Reported, "the failing snapshot is not reported");
+        world.Store.IsDown = static _ => false;
+        await world.EventuallyAsync(() => !cluster[0].Reports("backup-snapshot"), Reported, "the finding clears");
     }
 
     private static async Task<List<BackupPod>> DeployAndBackUpAsync(BackupWorld world, int replicas)

@@ -15,7 +15,8 @@ internal static class RollbackScenarios
 
     public static IWorld World { get; } = new BackupWorldKind(
         "rollbacks", "a running cluster is restored to earlier times, while the store or the restoring node fails",
-        RollBackAndUndoAsync, RollBackSingleVoterAsync, FailDuringDownloadAsync, RefuseUnsafeRequestsAsync, RejectDiscardedRevisionAsync, RollBackWhileRetentionFailsAsync);
+        RollBackAndUndoAsync, RollBackSingleVoterAsync, FailDuringDownloadAsync, RefuseUnsafeRequestsAsync, RejectDiscardedRevisionAsync, RollBackWhileRetentionFailsAsync,
+        UndoWritesDuringDownloadAsync);
 
     private static async Task RollBackAndUndoAsync(BackupWorld world)
     {
@@ -132,6 +133,25 @@ internal static class RollbackScenarios
         var isReported = cluster.Exists(static pod => pod.Reports("backup-check"));
         await RollBackAsync(world, cluster, point);
         world.Require(isReported, "a failing backup is reported", "the rejected deletions are not reported");
+    }
+
+    private static async Task UndoWritesDuringDownloadAsync(BackupWorld world)
+    {
+        var cluster = await world.DeployAsync();
+        var point = await WritePointAsync(world, cluster);
+        var (leader, client, report) = Connect(cluster);
+        var download = new TaskCompletionSource();
+        world.Store.BeforeRead = name => !leader.Status.IsLeader && name.Contains("/state/", StringComparison.Ordinal) ? download.Task : Task.CompletedTask;
+        var request = client.RestoreAsync(report, point.Time, default);
+        await world.PassAsync(10);
+        var state = await world.WriteAsync(cluster.FindAll(pod => pod != leader));
+        download.SetResult();
+        world.Require(await request is null, Exact, "the request is refused");
+        await world.EventuallyAsync(() => cluster.TrueForAll(pod => pod.Status.History?.Supersedes(report.HistoryId) == true), Exact, "all pods have the new history");
+        await world.ExpectReadyAsync(cluster);
+        var undoTime = await client.GetUndoTimeAsync(MemberReports.Of(leader.Driver), default);
+        await WritePointAsync(world, cluster);
+        await RollBackAsync(world, cluster, new Point(state, undoTime.GetValueOrDefault()));
     }
 
     private static async Task<Point> WritePointAsync(BackupWorld world, List<BackupPod> cluster)

@@ -19,6 +19,9 @@ internal sealed class SimulatedStore(TimeProvider time, RandomSource random) : B
     /// <summary>Makes the requests for the accepted names fail without any effect.</summary>
     public Func<string, bool> IsDown { get; set; } = static _ => false;
 
+    /// <summary>Returns a task that delays the read of a name.</summary>
+    public Func<string, Task> BeforeRead { get; set; } = static _ => Task.CompletedTask;
+
     public bool RejectsDeletions { get; set; }
 
     public int Writes { get; private set; }
@@ -35,7 +38,11 @@ internal sealed class SimulatedStore(TimeProvider time, RandomSource random) : B
         return RunAsync(name, () => Objects.TryAdd(name, bytes));
     }
 
-    public override Task<byte[]?> ReadAsync(string name, CancellationToken cancellationToken) => RunAsync(name, () => Objects.GetValueOrDefault(name)?.ToArray());
+    public override async Task<byte[]?> ReadAsync(string name, CancellationToken cancellationToken)
+    {
+        await BeforeRead(name);
+        return await RunAsync(name, () => Objects.GetValueOrDefault(name)?.ToArray());
+    }
 
     public override async IAsyncEnumerable<StoredObject> ListAsync(string prefix, [EnumeratorCancellation] CancellationToken cancellationToken)
     {

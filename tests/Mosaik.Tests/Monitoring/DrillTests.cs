@@ -200,6 +200,15 @@ public sealed class DrillTests
     }
 
     [Fact]
+    public void An_unrestored_backup_explains_the_missing_leader()
+    {
+        var overview = Shop with { Groups = [Second with { AwaitsBootstrap = null, LeaderlessSince = Now.AddMinutes(-5), MissingVoters = "it has a backup" }] };
+        Assert.Equal("no-leader", Assert.Single(HealthAnalyzer.Analyze(overview).Problems).Code);
+        var refusing = Node(3) with { Findings = [new Finding("restore-required", FindingLevel.Unhealthy, "Summary.", "Cause.", "Impact.", "Fix.")] };
+        Assert.Equal("restore-required", Assert.Single(HealthAnalyzer.Analyze(overview with { Nodes = [Node(1), Node(2), refusing] }).Problems).Code);
+    }
+
+    [Fact]
     public void A_group_that_a_roll_out_has_not_bootstrapped_yet_is_degraded()
     {
         var verdict = HealthAnalyzer.Analyze(Shop with { Groups = [Stock, Second with { Name = "orders", GivenName = "orders", Store = "orders", LeaderlessSince = Now.AddMinutes(-5) }] });

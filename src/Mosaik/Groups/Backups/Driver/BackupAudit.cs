@@ -13,13 +13,24 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 
     private volatile Sample? _overdue;
     private Sample? _next;
-    private bool _isRunning;
+    private bool _isRunning, _hasProbed;
 
     /// <summary>When the write that the destination lacks was committed, or null. Thread-safe.</summary>
     public TimeSpan? BehindSince => _overdue?.CommittedAt;
 
     /// <summary>Whether <see cref="Expect"/> should be called for the next write.</summary>
     public bool NeedsSample => _next is null;
+
+    /// <summary>Why this node has not been able to read its destination since the group started, or null. Thread-safe.</summary>
+    public BackupException? ProbeError { get; private set; }
+
+    /// <summary>Reads the destination until one read succeeds, so that a wrong setting is reported on the first updated replica. Called on the loop.</summary>
+    public void StartProbe()
+    {
+        if (!_hasProbed)
+            group.Start(ProbeAsync);
+        _hasProbed = true;
+    }
 
     /// <summary>Schedules the check that the backup reaches a log index. Called on the loop.</summary>
     public void Expect(GroupHistory history, ulong index)
@@ -34,6 +45,24 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
             return;
         (_isRunning, _next) = (true, null);
         group.Start(() => CheckAsync(sample));
+    }
+
+    private async Task ProbeAsync()
+    {
+        do
+        {
+            try
+            {
+                await reader.ReadOwnerAsync(group.Stopped).ConfigureAwait(false);
+                ProbeError = null;
+            }
+            catch (BackupException error)
+            {
+                group.LogFailure(ProbeError = error);
+                await reader.Client.DelayAsync(Delay / 6, group.Stopped).ConfigureAwait(false);
+            }
+        }
+        while (ProbeError is not null);
     }
 
     private async Task CheckAsync(Sample sample)

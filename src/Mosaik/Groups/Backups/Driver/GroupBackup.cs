@@ -95,6 +95,10 @@ internal sealed class GroupBackup : IAsyncDisposable
         if (Node.Destination is not { } destination || !raft.IsVoter)
             return;
         HasLeader = raft.Leader is not null;
+        if (HasLeader && raft.Role != RaftRole.Leader)
+            _audit?.StartProbe();
+        if (raft.Online)
+            Rollback.OnOnline();
 
         // A history without writes may still lose a race to bootstrap, so it must not claim the destination yet.
         var history = gate.Claim.History is { } known && (gate.Claim.HasWrites || !known.RecoveryTerm.IsZero || IsStateless) && !IsIncomplete() ? known : null;
@@ -133,13 +137,14 @@ internal sealed class GroupBackup : IAsyncDisposable
                 LastUpload = LastUploadTime is > 0 and var time ? DateTimeOffset.FromUnixTimeMilliseconds(time) : null,
                 Error = error?.Message,
                 CheckError = uploader.CheckError?.Message,
+                SnapshotError = uploader.SnapshotError?.Message,
                 IsConflict = error?.Problem == BackupProblem.Conflict,
             };
         }
 
         return _audit?.BehindSince is { } since
             ? status with { Lag = Context.Now - since, Error = "a follower cannot find the group's writes in its own destination" }
-            : status with { Exclusion = IsIncomplete() ? "its migration is not complete" : null };
+            : status with { Exclusion = IsIncomplete() ? "its migration is not complete" : null, CheckError = _audit?.ProbeError?.Message };
     }
 
     /// <summary>Waits until the store has all writes that this member committed as a leader. The member must no longer accept writes.</summary>

@@ -15,6 +15,8 @@ namespace Mosaik.Groups.Backups.Driver;
 internal sealed partial class GroupRollback(GroupBackup group)
 {
     private Request? _request;
+    private long _undoTime;
+    private bool _awaitsQuorum;
 
     /// <summary>Whether the group describes the present, such as who holds a lock, so that an earlier state would be wrong.</summary>
     public bool IsExcluded { get; set; }
@@ -23,6 +25,9 @@ internal sealed partial class GroupRollback(GroupBackup group)
     public bool IsMigrationTarget { get; set; }
 
     public bool IsActive => _request is not null;
+
+    /// <summary>The time that restores all writes that this node's last rollback has discarded, in Unix milliseconds, or 0. Thread-safe.</summary>
+    public long UndoTime { get => Volatile.Read(ref _undoTime); private set => Volatile.Write(ref _undoTime, value); }
 
     /// <summary>
     /// Whether a failed download ends the rollback. While the other voters serve, the rollback must not discard their writes hours later.
@@ -82,11 +87,21 @@ internal sealed partial class GroupRollback(GroupBackup group)
     {
         if (_request is not { } request)
             return restored;
-        _request = null;
+        (_request, _awaitsQuorum, UndoTime) = (null, true, 0);
         request.Result.TrySetResult(null);
 
         // Revisions continue at StartedAt in microseconds. An earlier restore on a node with a faster clock may have passed that value.
         return restored with { IsUnconfirmedRestore = false, StartedAt = Math.Max(restored.StartedAt, (long)(request.Last.Index.Value / 1000) + 1000) };
+    }
+
+    /// <summary>
+    /// Records the undo time when the restored history first has a quorum. The replaced history can no longer commit writes at that moment,
+    /// and the backup of the restored history has not started yet.
+    /// </summary>
+    public void OnOnline()
+    {
+        if (_awaitsQuorum)
+            (_awaitsQuorum, UndoTime) = (false, group.Node.Time - 1);
     }
 
     public void Abandon(Exception cause)

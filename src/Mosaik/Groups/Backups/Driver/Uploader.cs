@@ -14,6 +14,7 @@ namespace Mosaik.Groups.Backups.Driver;
 internal sealed partial class Uploader
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(5), FirstRetryDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan SnapshotGracePeriod = TimeSpan.FromSeconds(30);
 
     private readonly GroupBackup _group;
     private readonly RaftCore _raft;
@@ -28,6 +29,7 @@ internal sealed partial class Uploader
 
     private volatile SnapshotUpload? _snapshot;
     private volatile BackupException? _error;
+    private volatile SnapshotFailure? _snapshotFailure;
     private volatile bool _isClosed, _isCanceled;
     private (long Time, string? Layout) _lastSnapshot;
 
@@ -53,6 +55,9 @@ internal sealed partial class Uploader
 
     /// <summary>The reason why uploads currently fail, or the problem that the periodic check has found in the destination.</summary>
     public BackupException? Error => _error ?? (_maintenanceError is { IsTransient: false } problem ? problem : null);
+
+    /// <summary>The reason why snapshots keep failing, or null. Unlike <see cref="Error"/>, the value is not cleared by an upload of the log.</summary>
+    public BackupException? SnapshotError => _snapshotFailure is { } failure && Now - failure.Since > SnapshotGracePeriod ? failure.Cause : null;
 
     /// <inheritdoc cref="UploadCore.BehindSince"/>
     public TimeSpan? BehindSince => UseCore(static core => core.BehindSince);
@@ -192,7 +197,7 @@ internal sealed partial class Uploader
     }
 
     // Retention can delete only what precedes a snapshot, so a group with few writes also needs a snapshot from time to time.
-    private bool IsSnapshotDue(UploadCore core) => core.IsLogLong || _lastSnapshot.Layout is null
+    private bool IsSnapshotDue(UploadCore core) => core.IsLogLong || _lastSnapshot.Layout is null || _snapshotFailure is not null
         || (core.HasLog && (_lastSnapshot.Layout != _group.Layout || _group.Node.Time - _lastSnapshot.Time > _group.Node.Settings.Retention.TotalMilliseconds / 4));
 
     private void BeginSnapshot(EpochName epoch, TaskSet background, CancellationToken stop)
@@ -208,13 +213,14 @@ internal sealed partial class Uploader
     {
         try
         {
-            var manifest = await upload.RunAsync(_store.Client, stop).ConfigureAwait(false);
+            var manifest = await upload.RunAsync(_store.Client with { KeepsTrying = OnSnapshotFailure }, stop).ConfigureAwait(false);
+            _snapshotFailure = null;
             _lastSnapshot = (upload.Name.Time, manifest.Layout);
             OnUploaded(core => core.CompleteSnapshot(upload.Name.Index, manifest.Bytes));
         }
         catch (BackupException error)
         {
-            if (OnFailure(error))
+            if (OnSnapshotFailure(error))
                 await _store.Client.DelayAsync(RetryDelay, stop).ConfigureAwait(false);
             else
                 Cancel();
@@ -239,6 +245,12 @@ internal sealed partial class Uploader
     {
         _group.LogFailure(_error = error);
         return !_isCanceled && (!_isClosed || !_group.HasLeader || (_group.IsStopping && error.IsTransient));
+    }
+
+    private bool OnSnapshotFailure(BackupException error)
+    {
+        _snapshotFailure = new SnapshotFailure(error, _snapshotFailure?.Since ?? Now);
+        return OnFailure(error);
     }
 
     private async Task RunOnLoopAsync(Action action)
@@ -277,4 +289,6 @@ internal sealed partial class Uploader
                 _core.Drop(Now);
         }
     }
+
+    private sealed record SnapshotFailure(BackupException Cause, TimeSpan Since);
 }

@@ -34,9 +34,16 @@ internal static class BackupFindings
         if (Describe(groups.Except(lagging).Select(static group => (group.Name, group.IsConflict ? null : group.CheckError))) is { } failure)
         {
             yield return new Finding(
-                "backup-check", FindingLevel.Degraded, "The periodic check of the backup fails.", failure,
-                "A restore may fail, and expired objects are not deleted.",
-                "Check log event 9200, and allow the replicas to read, list and delete. If an object is damaged, set Mosaik:Backup to an empty destination.");
+                "backup-check", FindingLevel.Degraded, "The check of the backup destination fails.", failure,
+                "Uploads or a restore may fail, and expired objects are not deleted.",
+                "Check Mosaik:Backup and log event 9200, and allow the replicas to read, list and delete. If an object is damaged, set Mosaik:Backup to an empty destination.");
+        }
+
+        if (Describe(groups.Except(lagging).Select(static group => (group.Name, group.SnapshotError))) is { } snapshot)
+        {
+            yield return new Finding(
+                "backup-snapshot", FindingLevel.Degraded, "The snapshots of the backup fail.", snapshot,
+                "Old objects do not expire, and a restore takes longer and longer.", "Check log event 9200, and the speed and the size limits of the store.");
         }
 
         if (Describe(groups.Select(static group => (group.Name, group.Exclusion))) is { } exclusion)

@@ -16,8 +16,11 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
     /// <summary>Why uploads fail, or null.</summary>
     public string? Error { get; init; }
 
-    /// <summary>Why the leader repeatedly fails to check the destination or to delete expired objects, or null.</summary>
+    /// <summary>Why the leader repeatedly fails to check the destination or to delete expired objects, or why a follower cannot read it.</summary>
     public string? CheckError { get; init; }
+
+    /// <summary>Why the leader keeps failing to upload a snapshot, or null.</summary>
+    public string? SnapshotError { get; init; }
 
     /// <summary>Whether <see cref="Error"/> means that another cluster or history uses the destination.</summary>
     public bool IsConflict { get; init; }

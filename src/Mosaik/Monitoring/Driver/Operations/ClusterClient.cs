@@ -90,6 +90,16 @@ internal sealed class ClusterClient(LocalNode node, Func<MemberReport, GroupKey?
     public Task<string?> RestoreAsync(MemberReport leader, DateTimeOffset time, CancellationToken cancellationToken) =>
         SendAsync(leader.Node, ClusterOperation.Restore, leader, [], static reply => reply is ClusterReply.Progress, cancellationToken, time);
 
+    /// <summary>Asks the member that has restored a group for the time that undoes the restore. Returns null if the member does not know the time.</summary>
+    public async Task<DateTimeOffset?> GetUndoTimeAsync(MemberReport member, CancellationToken cancellationToken)
+    {
+        ClusterReply.RestorePlan? plan = null;
+        await SendAsync(member.Node, ClusterOperation.GetUndoTime, member, [], Accept, cancellationToken).ConfigureAwait(false);
+        return plan is { Time: > 0 } ? DateTimeOffset.FromUnixTimeMilliseconds(plan.Time) : null;
+
+        bool Accept(ClusterReply reply) => plan is null && (plan = reply as ClusterReply.RestorePlan) is not null;
+    }
+
     private async Task<string?> SendAsync(
         EndpointAddress peer, ClusterOperation operation, MemberReport? member, UniqueId[] historiesToDiscard, Func<ClusterReply, bool> accept,
         CancellationToken cancellationToken, DateTimeOffset time = default)

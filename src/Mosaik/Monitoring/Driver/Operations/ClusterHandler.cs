@@ -109,6 +109,7 @@ internal sealed partial class ClusterHandler(NetworkGroups groups) : IProtocolHa
             ClusterOperation.Recover => ([], await group.RecoverAsync().ConfigureAwait(false)),
             ClusterOperation.Keep => ([], await group.KeepHistoryAsync(request.HistoriesToDiscard).ConfigureAwait(false)),
             ClusterOperation.PlanRestore or ClusterOperation.Restore => await RestoreRequests.HandleAsync(link, request, group).ConfigureAwait(false),
+            ClusterOperation.GetUndoTime => ([new ClusterReply.RestorePlan(group.Backup?.Rollback.UndoTime ?? 0, null)], null),
             ClusterOperation.Export when !group.Status.Current.Committed.IsZero && (group.Options.Service as ServiceInstance)?.Export() is { } state =>
                 (Export(group.Context, state), null),
             ClusterOperation.Export => ([], "this node has no copy of such a collection or work queue"),

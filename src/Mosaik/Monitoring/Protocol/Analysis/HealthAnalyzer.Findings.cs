@@ -39,4 +39,8 @@ internal sealed partial class HealthAnalyzer
     /// </summary>
     private bool IsHaltedByMigration(GroupView group) =>
         group.Members.All(member => _nodes.GetValueOrDefault(member.Node)?.Findings.Any(static finding => finding.Code == "migration-stopped") == true);
+
+    /// <summary>Whether a group has no data, and a member already reports that the backup settings prevent an empty start.</summary>
+    private bool RequiresRestore(GroupView group) => group.Voters.Count == 0
+        && group.Members.Any(member => _nodes.GetValueOrDefault(member.Node)?.Findings.Any(static finding => finding.Code == "restore-required") == true);
 }

@@ -209,7 +209,7 @@ internal sealed partial class HealthAnalyzer
 
     private void FindLeaderless()
     {
-        var leaderless = UnexplainedGroups.Where(group => _overview.At - group.LeaderlessSince >= MaxElectionTime && group.AwaitsBootstrap is null
+        var leaderless = UnexplainedGroups.Where(group => _overview.At - group.LeaderlessSince >= MaxElectionTime && group.AwaitsBootstrap is null && !RequiresRestore(group)
             && group.Members.All(member => member.Status is not null || IsUnresponsive(member.Node)));
         foreach (var similar in leaderless.GroupBy(static group => group.MissingVoters, StringComparer.Ordinal).ToList())
         {

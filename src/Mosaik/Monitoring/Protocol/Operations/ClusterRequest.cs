@@ -73,4 +73,7 @@ internal enum ClusterOperation : byte
 
     /// <summary>Asks a leader to restore the group to a time.</summary>
     Restore,
+
+    /// <summary>Asks the node that has restored the group for the time that undoes the restore.</summary>
+    GetUndoTime,
 }
