@@ -9,14 +9,18 @@ internal sealed class DrillCluster(int replicas, params string[] commonSettings)
     public const string NoVolume = "Volume=none";
 
     private const string Key = "a key that only the drill has";
+    private const int UnusedReplica = 5;
 
-    private readonly int _port = FreePorts.Udp(4);
+    private readonly int _port = FreePorts.Udp(UnusedReplica);
     private readonly DirectoryInfo _volumes = Directory.CreateTempSubdirectory("mosaik-drill-");
     private readonly SortedDictionary<int, ToolProcess> _running = [];
     private readonly List<ToolProcess> _all = [];
 
     /// <summary>The warnings and errors of all processes so far.</summary>
     public string Warnings => string.Join('\n', _all.Select(static process => process.Errors)).Trim();
+
+    /// <summary>A peer address at which no process listens.</summary>
+    public string ClosedAddress => GetAddress(UnusedReplica);
 
     public ToolProcess this[int replica] => _running[replica];
 
@@ -67,6 +71,12 @@ internal sealed class DrillCluster(int replicas, params string[] commonSettings)
         var answered = this[replica].Lines + commands.Length;
         await this[replica].WriteLineAsync(string.Join('\n', commands));
         await this[replica].LinesAsync(answered);
+    }
+
+    public async Task<string> GetClusterIdSettingAsync()
+    {
+        var status = await WaitForStatusAsync("bootstrapped", static status => status.TryGetProperty("clusterId", out _));
+        return $"Mosaik:ClusterId={status.GetProperty("clusterId")}";
     }
 
     public async Task RunToolAsync(params string[] words)

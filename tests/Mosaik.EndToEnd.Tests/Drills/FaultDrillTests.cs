@@ -4,6 +4,16 @@ namespace Mosaik.EndToEnd.Tests.Drills;
 /// Injects faults into real processes. The status must name each fault with its cause and its fix, and following the fix must restore the
 /// service. eng/scenarios/drill runs these tests.
 /// </summary>
+/// <remarks>
+/// The library prevents the following faults, so the drill cannot inject them. Other tests cover them:
+/// <list type="bullet">
+/// <item>Orleans reminders fail for minutes after their table has reached a quorum: <c>SiloTests</c>.</item>
+/// <item>A full cluster cannot restart, or reading its data exhausts the heap: <c>CapacityTests</c>.</item>
+/// <item>Votes move from replicas with disks to replicas without disks: <c>VoterSelectionTests</c>.</item>
+/// <item>Serialization silently changes a value: <c>CorpusTests</c>.</item>
+/// <item>Replicas that have a cluster id become ready and empty behind a firewall: <c>ClusterIdTests</c>.</item>
+/// </list>
+/// </remarks>
 public sealed class FaultDrillTests
 {
     [Fact(Explicit = true)]
@@ -152,6 +162,27 @@ public sealed class FaultDrillTests
         await shop.StartAsync(2);
         await shop.DiagnoseAsync(
             "history-conflict", "The older history is on web-1", "mosaik cluster resolve", () => shop.RunToolAsync("cluster", "resolve", "--keep", "older", "--yes"));
+    }
+
+    /// <summary>A rejecting firewall and a wrong port both answer with ICMP "port unreachable", so a closed port stands in for the firewall.</summary>
+    [Theory(Explicit = true), InlineData(false), InlineData(true)]
+    public async Task The_packets_of_a_new_replica_are_rejected(bool hasClusterId)
+    {
+        await using var shop = new DrillCluster(1);
+        await shop.StartAllAsync();
+        string[] settings = hasClusterId ? [DrillCluster.NoVolume, await shop.GetClusterIdSettingAsync()] : [DrillCluster.NoVolume];
+        await shop.StartAsync(2, [.. settings, $"Mosaik:Peers={shop.ClosedAddress}"]);
+        await shop.DiagnoseAsync("separate-clusters", "web-2 got no answer from the configured peer", "allow UDP to that port", () => shop.StartAsync(2, settings));
+    }
+
+    [Fact(Explicit = true)]
+    public async Task The_last_replica_starts_without_its_data()
+    {
+        await using var shop = new DrillCluster(1);
+        await shop.StartAllAsync();
+        var clusterId = await shop.GetClusterIdSettingAsync();
+        await shop.StartAsync(1, clusterId, $"Mosaik:DataDirectory={shop.GetVolume(0)}");
+        await shop.DiagnoseAsync("no-leader", "this node has no data of that cluster", "with their data directories", () => shop.StartAsync(1, clusterId));
     }
 
     [Fact(Explicit = true)]
