@@ -22,7 +22,10 @@ internal sealed record DashboardSource(string Kind, string? Key, bool IsDevelopm
         var (page, binders) = (new PathString(context.Request.Path.Value?.TrimEnd('/')), context.RequestServices.GetRequiredService<TemplateBinderFactory>());
         var paths = new JsonTree().Add("path", page.ToUriComponent());
         foreach (var kind in FindRoutes(context).Where(route => route.Source.Key == key && route.Source.IsAvailable(context)).GroupBy(static route => route.Source.Kind, StringComparer.Ordinal))
-            paths.AddList(kind.Key, kind.Select(route => BindPath(route.Endpoint)).OfType<string>().OrderBy(path => PathString.FromUriComponent(path).StartsWithSegments(page) ? path.Length : int.MaxValue));
+        {
+            paths.AddList(kind.Key, kind.Select(route => BindPath(route.Endpoint)).OfType<string>()
+                .OrderBy(path => PathString.FromUriComponent(path).StartsWithSegments(page, StringComparison.OrdinalIgnoreCase) ? path.Length : int.MaxValue));
+        }
         return paths;
 
         string? BindPath(RouteEndpoint endpoint)

@@ -89,7 +89,7 @@ internal static class BackupIncidentScenarios
         world.SetRestoreFrom(MainUrl);
         cluster = await world.StartClusterAsync();
         await world.UntilAsync(() => cluster.Exists(HasLoaded), 60, Resumes, "a pod has loaded the backup", TimeSpan.FromMilliseconds(1));
-        List<BackupPod> crashed = world.Random.OneIn(2) ? [.. cluster] : cluster.FindAll(HasLoaded);
+        var crashed = world.Random.OneIn(2) ? [.. cluster] : cluster.FindAll(HasLoaded);
         await world.PassAsync(world.Random.Pick(0.01, 0.1, 1) * world.Random.NextDouble());
         await world.RestartAsync(cluster, crashed, crashes: true);
         world.RequireState(cluster, state, Resumes);

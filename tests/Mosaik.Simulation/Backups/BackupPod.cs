@@ -1,5 +1,4 @@
 using System.Net;
-using Mosaik.Collections;
 using Mosaik.Groups;
 using Mosaik.Groups.Backups.Driver;
 using Mosaik.Groups.Driver;

@@ -21,8 +21,11 @@ internal sealed class QuietLoggerFactory(ILoggerFactory inner) : ILoggerFactory
 
         public bool IsEnabled(LogLevel logLevel) => inner.IsEnabled(Demote(logLevel));
 
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            inner.Log(Demote(logLevel), eventId, state, exception, formatter);
+        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        {
+            var level = Demote(logLevel);
+            inner.Log(level, eventId, state, exception, formatter);
+        }
 
         private static LogLevel Demote(LogLevel level) => level == LogLevel.Information ? LogLevel.Debug : level;
     }

@@ -89,7 +89,9 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     private ValueTask<QueryResultAt<Unit>> QueryAsync()
     {
         using var handOff = ContinuationChain.BeginHandOff();
+#pragma warning disable MA0100 // The scope covers only the submission of the query, and must end on this thread.
         return instance.Group.QueryAsync(default, Consistency.Strong, UntilAnswered);
+#pragma warning restore MA0100
     }
 
     private async Task RunAsync()

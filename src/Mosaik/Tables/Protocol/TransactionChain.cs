@@ -1,5 +1,4 @@
 using Mosaik.Collections;
-using Mosaik.Collections.Protocol;
 
 namespace Mosaik.Tables.Protocol;
 

@@ -8,7 +8,6 @@ namespace Mosaik.Groups.Quotas.Driver;
 /// </summary>
 internal sealed class HeapGuard(long heapLimit)
 {
-    private readonly HeapGuardCore _core = new(heapLimit);
     private volatile Thread? _thread;
 
     /// <summary>Starts or stops the thread. Calls must not overlap.</summary>
@@ -16,8 +15,10 @@ internal sealed class HeapGuard(long heapLimit)
     {
         if (!isEnabled)
             _thread = null;
-        else if (_thread is null)
-            (_thread = new Thread(Run) { IsBackground = true, Name = "Mosaik heap" }).UnsafeStart();
+        if (!isEnabled || _thread is not null)
+            return;
+        var core = new HeapGuardCore(heapLimit);
+        (_thread = new Thread(() => Run(core)) { IsBackground = true, Name = "Mosaik heap" }).UnsafeStart();
     }
 
     private static long GetHeapSize() => GC.GetTotalMemory(forceFullCollection: false);
@@ -34,22 +35,22 @@ internal sealed class HeapGuard(long heapLimit)
         }
     }
 
-    private void Run()
+    private void Run(HeapGuardCore core)
     {
         while (_thread == Thread.CurrentThread)
         {
-            if (_core.OnPolled(GetHeapSize()))
-                Collect();
-            Thread.Sleep(_core.GetPollInterval(GetHeapSize()));
+            if (core.OnPolled(GetHeapSize()))
+                Collect(core);
+            Thread.Sleep(core.GetPollInterval(GetHeapSize()));
         }
     }
 
-    private void Collect()
+    private static void Collect(HeapGuardCore core)
     {
         GC.Collect(1);
-        if (!_core.OnYoungCollected(GetHeapSize(), GetCommittedBytes()))
+        if (!core.OnYoungCollected(GetHeapSize(), GetCommittedBytes()))
             return;
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-        _core.OnFullyCollected(GetHeapSize());
+        core.OnFullyCollected(GetHeapSize());
     }
 }
