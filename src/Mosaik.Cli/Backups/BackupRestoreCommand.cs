@@ -6,7 +6,6 @@ using Mosaik.Monitoring.Driver.Operations;
 using Mosaik.Monitoring.Protocol.Analysis;
 using Mosaik.Monitoring.Protocol.Operations;
 using Mosaik.Networking;
-using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Backups;
 
