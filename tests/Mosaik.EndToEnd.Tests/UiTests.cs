@@ -79,14 +79,14 @@ public sealed class UiTests
         await using var ui = ToolProcess.Mosaik(
             "ui", "--network", network, "--listen", "127.0.0.1:0", "--peer", address);
         await ui.LinesAsync(1);
-        await using var browser = await Browser.OpenAsync(ui.Output.Trim());
-        const string items = "document.querySelector('#groups tbody').rows[0].cells[6].textContent";
+        await using var browser = await Browser.OpenAsync(ui.Output.Trim() + "#data");
+        const string items = "document.querySelector('#group-list [data-label=Items]').textContent";
         await browser.UntilAsync(items, text => text == "0");
         await using var write = ToolProcess.Mosaik(
             "map", "set", "prices", "ETH", "1", "--network", network, "--listen", "127.0.0.1:0", "--peer", address, "--wait", "300s");
         Assert.Equal(0, await write.ExitAsync());
         await browser.UntilAsync(items, text => text == "1");
-        await browser.UntilAsync("document.body.textContent", text => text.Contains(Markup, StringComparison.Ordinal));
+        await browser.UntilAsync("location.hash = '#nodes', document.body.textContent", text => text.Contains(Markup, StringComparison.Ordinal));
         await browser.UntilAsync("'bold: ' + [...document.querySelectorAll('b')].filter(b => b.textContent === 'not bold').length", text => text == "bold: 0");
     }
 }
