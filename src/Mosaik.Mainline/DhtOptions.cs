@@ -24,7 +24,6 @@ internal sealed record DhtOptions
     /// <summary>The local IPv4 endpoint to bind the socket to.</summary>
     public IPEndPoint Bind { get; init; } = new(IPAddress.Any, 0);
 
-    /// <summary>The protocol's timeouts, limits and server mode.</summary>
     public DhtSettings Settings { get; init; } = new();
 
     /// <summary>Creates the socket. If null, an operating system UDP socket is used.</summary>

@@ -3,6 +3,5 @@ namespace Mosaik.Testing;
 /// <summary>A scheduled action. A subclass costs one allocation, whereas a lambda would allocate a closure and a delegate.</summary>
 internal abstract class DelayedAction
 {
-    /// <summary>Called when the action is due.</summary>
     public abstract void Run();
 }

@@ -15,6 +15,5 @@ internal abstract class Delivery(InMemoryConnection sender, int bytes) : Delayed
     /// <inheritdoc/>
     public sealed override void Run() => Sender.Network.Arrive(this);
 
-    /// <summary>Called when the message reaches the receiver.</summary>
     public abstract void Arrive();
 }

@@ -71,7 +71,6 @@ public sealed class InMemoryTransportNetwork : IDisposable
     /// </summary>
     public int MaxChunkBytes { get; set; } = 64 * 1024;
 
-    /// <summary>The buffer pool for data in flight.</summary>
     internal ChunkBufferPool Buffers { get; } = new();
 
     /// <summary>
@@ -150,7 +149,6 @@ public sealed class InMemoryTransportNetwork : IDisposable
             _transports.Remove(transport.EndPoint);
     }
 
-    /// <summary>Creates and registers both sides of a new connection.</summary>
     internal (InMemoryConnection Dialler, InMemoryConnection Acceptor) CreateConnectionPair(
         InMemoryTransport dialler, InMemoryTransport acceptor, string alpn)
     {

@@ -50,7 +50,6 @@ internal sealed class DhtNode : IDatagramReceiver, IAsyncDisposable
 
     public IPEndPoint LocalEndPoint => _socket.LocalEndPoint;
 
-    /// <summary>The number of nodes in the routing table.</summary>
     public int KnownNodes => Volatile.Read(ref _knownNodes);
 
     private TimeSpan Now => _options.TimeProvider.GetElapsedTime(_epoch);

@@ -43,7 +43,6 @@ internal abstract record BencodeValue
         /// <summary>Adds the integer unless it is null.</summary>
         public Dictionary With(string key, long? value) => value is { } number ? With(key, new Integer(number)) : this;
 
-        /// <summary>Adds a value.</summary>
         public Dictionary With(string key, BencodeValue value)
         {
             Items[key] = value;

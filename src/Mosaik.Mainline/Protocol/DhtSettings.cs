@@ -11,7 +11,7 @@ internal sealed record DhtSettings
     /// <summary>The maximum number of concurrent queries per lookup.</summary>
     public int MaxInFlight { get; init; } = 20;
 
-    /// <summary>The query rate limit, which is also the burst size.</summary>
+    /// <summary>The maximum sustained query rate. This many queries may also be sent in one burst.</summary>
     public int MaxQueriesPerSecond { get; init; } = 200;
 
     /// <summary>Whether the node answers queries and stores items. Other nodes add only servers to their routing tables.</summary>

@@ -20,7 +20,6 @@ internal sealed class Publication(MutableItem item, long? cas)
     /// <summary>The callbacks that receive the result.</summary>
     public List<Action<PutResult>> Callbacks { get; } = [];
 
-    /// <summary>Records the number of nodes that the item was sent to.</summary>
     public void OnSent(int nodes)
     {
         _sent = nodes;

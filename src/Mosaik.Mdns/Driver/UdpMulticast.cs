@@ -188,7 +188,7 @@ internal sealed class UdpMulticast(IReadOnlyCollection<string>? interfaces = nul
         {
             if (_disposed)
                 return;
-            socket.Dispose(); // the socket failed; the next Join opens a new one
+            socket.Dispose(); // the socket failed; the next JoinGroups opens a new one
             if (isIpv6)
                 _ipv6 = null;
             else

@@ -11,7 +11,6 @@ internal sealed class DnsWriter
     private readonly List<byte> _bytes = [];
     private readonly Dictionary<string, int> _names = new(StringComparer.Ordinal);
 
-    /// <summary>Bytes written so far.</summary>
     public int Length => _bytes.Count;
 
     /// <summary>Writes the 12-byte header. The message id is 0, as is usual in mDNS and in DHT records.</summary>

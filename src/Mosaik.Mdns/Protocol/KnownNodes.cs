@@ -23,7 +23,6 @@ internal sealed class KnownNodes
         return !isKnown || !previous.EndPoints.ToHashSet().SetEquals(announcement.EndPoints);
     }
 
-    /// <summary>Removes the nodes whose announcements have expired.</summary>
     public void Expire(TimeSpan now)
     {
         foreach (var (instance, node) in _nodes)

@@ -37,7 +37,7 @@ internal sealed class MdnsCore
     private TimeSpan _lastEvent;
 
     /// <summary>Schedules the first query.</summary>
-    /// <param name="self">The name of this node.</param>
+    /// <param name="self">This node's mDNS instance name.</param>
     /// <param name="random">Returns a random number in [0, 1).</param>
     /// <param name="now">The monotonic time.</param>
     public MdnsCore(string self, Func<double> random, TimeSpan now)

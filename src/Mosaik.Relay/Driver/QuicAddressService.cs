@@ -28,7 +28,6 @@ internal sealed class QuicAddressService : IAsyncDisposable
         _accepting = RelayServerDriver.Scheduler.Start(AcceptAsync);
     }
 
-    /// <summary>The number of requests answered.</summary>
     public long RequestsAnswered => Volatile.Read(ref _answered);
 
     /// <summary>
@@ -48,7 +47,7 @@ internal sealed class QuicAddressService : IAsyncDisposable
             {
                 IdentitySeed = seed,
                 BindEndPoints = [.. all.Select(e => Sockets.Choose(e, all).Local)],
-                AcceptedAlpn = [certificate is null ? "nothing" : Alpn], // "nothing" is a placeholder: an empty list would ignore clients
+                AcceptedAlpn = [certificate is null ? "nothing" : Alpn], // "nothing" is a placeholder: with an empty list, clients get no reply
                 MaxBidirectionalStreams = 0,
                 MaxUnidirectionalStreams = 0,
                 MaxConnections = (int)Math.Min(int.MaxValue, 2L * options.MaxConnections), // per node, one for IPv4 and one for IPv6

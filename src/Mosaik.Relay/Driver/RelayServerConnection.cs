@@ -29,7 +29,6 @@ internal sealed class RelayServerConnection(RelayServerDriver server, Socket soc
     private Stream _stream = new NetworkStream(socket, ownsSocket: true);
     private string? _abortReason;
 
-    /// <summary>The client's IP address.</summary>
     public IPAddress Address => address;
 
     /// <inheritdoc/>

@@ -109,7 +109,6 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         return driver;
     }
 
-    /// <summary>Whether a node may use the relay.</summary>
     public bool IsAllowed(RelayId id) => _allowed?.Contains(id) != false;
 
     /// <summary>Runs <paramref name="read"/> under the lock.</summary>
@@ -129,7 +128,6 @@ internal sealed class RelayServerDriver : IAsyncDisposable
         return client;
     }
 
-    /// <summary>Unregisters a closed connection.</summary>
     public void Remove(RelayServerClient client)
     {
         lock (_lock)

@@ -7,7 +7,6 @@ namespace Mosaik.Relay.Driver;
 /// <summary>Builds the URLs of a relay and its services.</summary>
 internal static class RelayUrl
 {
-    /// <summary>Returns the WebSocket URL.</summary>
     public static Uri GetWebSocketUrl(Uri relay) => Of(relay, IsSecure(relay) ? Uri.UriSchemeWss : Uri.UriSchemeWs, "/relay");
 
     /// <summary>Returns the URL for latency probes, whose response has no body.</summary>

@@ -34,7 +34,6 @@ internal sealed class StunService : IDatagramReceiver, IDisposable
 
     public int Port => _socket.LocalEndPoint.Port;
 
-    /// <summary>How many requests were answered.</summary>
     public long RequestsAnswered => Volatile.Read(ref _answered);
 
     /// <inheritdoc/>

@@ -13,7 +13,6 @@ internal sealed class RelayAdmission(int max, int maxPerAddress)
 {
     private readonly Dictionary<ulong, int> _perAddress = [];
 
-    /// <summary>The number of open connections.</summary>
     public int Count { get; private set; }
 
     /// <summary>Counts a new connection.</summary>

@@ -14,7 +14,6 @@ internal sealed class RelaySendQueue(int maxDatagrams, int maxBytes, TimeSpan ma
     /// <summary>The number of queued datagrams.</summary>
     public int Count => _datagrams;
 
-    /// <summary>The number of datagrams dropped so far.</summary>
     public long Dropped { get; private set; }
 
     /// <summary>Queues a message and takes ownership of it. The per-queue limits do not apply if the queue is empty.</summary>

@@ -8,7 +8,6 @@ namespace Mosaik.Discovery;
 // Encodes and decodes the fields. Entries are always encoded in canonical form.
 public sealed partial class PeerEntry
 {
-    /// <summary>Encodes fields into a new entry.</summary>
     private static PeerEntry Encode(Fields fields)
     {
         foreach (var relay in fields.Address.Relays)
@@ -53,7 +52,6 @@ public sealed partial class PeerEntry
             : throw new InvalidOperationException($"A peer entry was not encoded canonically: {reader.Error}.");
     }
 
-    /// <summary>Returns a copy with a different version.</summary>
     internal PeerEntry WithVersion(PeerVersion version)
     {
         var bytes = _bytes.Span;

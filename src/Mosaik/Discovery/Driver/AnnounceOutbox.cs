@@ -40,7 +40,6 @@ internal sealed class AnnounceOutbox(DiscoveryDriver driver) : IAsyncDisposable
 
     public void Start() => _loop = driver.Scheduler.Start(RunAsync);
 
-    /// <summary>Requests a broadcast of the local entry.</summary>
     public void Announce()
     {
         lock (_lock)

@@ -41,7 +41,6 @@ internal sealed class CatalogWatch
         _signal.Set();
     }
 
-    /// <summary>Records that the local entry changed.</summary>
     public void PostLocal()
     {
         lock (_lock)
@@ -75,7 +74,7 @@ internal sealed class CatalogWatch
             if (TryTake(toCatalog, out var update, out var ended))
                 return update;
             if (ended)
-                return _failure is null ? null : throw new NetworkClosedException(_failure); // no lock needed: _failure is written once, together with _ended
+                return _failure is null ? null : throw new NetworkClosedException(_failure); // no lock needed: _failure is written once, when the watch completes
             await _signal.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }

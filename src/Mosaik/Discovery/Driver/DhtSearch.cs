@@ -42,7 +42,6 @@ internal abstract class DhtSearch : ISubsystem
 
     protected ILogger Logger { get; }
 
-    /// <summary>Canceled when the node shuts down.</summary>
     protected CancellationToken ShutdownToken => _shutdown.Token;
 
     /// <summary>Whether the node has no gossip neighbor.</summary>

@@ -11,7 +11,6 @@ internal sealed partial class DiscoveryDriver
     private bool _oversized;
     private int _warnedLength; // the entry size reported in the last warning, or 0 if the entry is well below the limit
 
-    /// <summary>The current gossip neighbors.</summary>
     public IReadOnlyCollection<PeerId> Neighbors => _announcer?.Neighbors ?? [];
 
     /// <summary>The gossip layer, or null if the node runs without gossip.</summary>
@@ -35,7 +34,6 @@ internal sealed partial class DiscoveryDriver
         await _gossip.LeaveAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Called when the network's gossip topic has been subscribed.</summary>
     public ValueTask OnSubscribedAsync() => PostAsync(now =>
     {
         ReportPublishedEntry(contentChanged: true, now); // recheck the entry size, now that the topic's size limit is known

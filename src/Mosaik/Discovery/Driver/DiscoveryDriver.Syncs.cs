@@ -81,7 +81,6 @@ internal sealed partial class DiscoveryDriver
         },
         cancellationToken);
 
-    /// <summary>Called when an inbound sync completes or fails.</summary>
     public ValueTask OnInboundSyncAsync(PeerId peer, bool completed) => PostAsync(now =>
     {
         _core.OnInboundSync(peer, completed, now);

@@ -137,7 +137,6 @@ internal sealed partial class DiscoveryDriver : ISubsystem
 
     public DiscoveryTime Now => new(WallMs, TimeProvider.GetElapsedTime(_epoch));
 
-    /// <summary>The last published version of the local entry.</summary>
     public SignedPeerEntry Published => Volatile.Read(ref _published);
 
     /// <summary>The current snapshot of other nodes' entries. Reading it takes no lock.</summary>
@@ -222,7 +221,6 @@ internal sealed partial class DiscoveryDriver : ISubsystem
         IReadOnlyList<SignedPeerEntry> entries, EntrySource source, CancellationToken cancellationToken = default) =>
         InvokeAsync(now => _core.Offer(entries, source, now), cancellationToken);
 
-    /// <summary>Inserts an unsigned entry.</summary>
     public ValueTask<bool> InsertAsync(PeerEntry entry, CancellationToken cancellationToken) =>
         InvokeAsync(now => _core.Insert(entry, now), cancellationToken);
 

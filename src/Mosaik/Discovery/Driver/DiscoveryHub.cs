@@ -10,7 +10,7 @@ namespace Mosaik.Discovery.Driver;
 /// </summary>
 /// <remarks>
 /// Posting and subscribing use the same lock, so a subscriber sees exactly the changes made after it subscribed. Abandoned event
-/// subscriptions are removed lazily. A "follower" here is a subscriber to specific peers or streams, and is unrelated to Raft.
+/// subscriptions are removed lazily.
 /// </remarks>
 internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
 {
@@ -42,7 +42,7 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         }
     }
 
-    /// <summary>Notifies the followers of these peers that the peers' smoothed round-trip times have changed.</summary>
+    /// <summary>Notifies the subscribers of these peers that the peers' smoothed round-trip times have changed.</summary>
     public void PostRtts(IReadOnlyList<PeerId> peers)
     {
         lock (_lock)
@@ -129,7 +129,6 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
         return peers;
     }
 
-    /// <summary>Subscribes a follower to one peer's updates.</summary>
     public void FollowPeer(PeerId peer, PeerFollower follower)
     {
         lock (_lock)
@@ -220,11 +219,11 @@ internal sealed class DiscoveryHub(TaskScheduler scheduler, int eventsBacklog)
     {
         if (_streams.Count == 0)
             return;
-        // Notify only the followers of the streams that the peer's old or new entry lists. Followers of other streams are not woken.
+        // Notify only the subscribers of the streams that the peer's old or new entry lists. Subscribers of other streams are not woken.
         IEnumerable<StreamId> affected = change.Old?.Streams ?? [];
         if (change.ContentChanged && change.New is not null)
             affected = affected.Union(change.New.Streams);
-        // Distinct ensures that a follower with two stream ids is notified only once.
+        // Distinct ensures that a subscription with two stream ids is notified only once.
         foreach (var peers in affected.Where(_streams.ContainsKey).SelectMany(id => _streams[id]).Distinct())
             peers.Post(change);
     }

@@ -91,7 +91,7 @@ internal sealed partial class DnsPeerSearch(
                 }
                 else if (fault is not null && !hasWarned && _node.Now - lastConnectedAt >= IsolationWarningDelay)
                 {
-                    // The health evaluation notices missing peers only through the groups that need them.
+                    // Without groups, always log a warning: the health check reports missing peers only if a group needs them.
                     LogNoPeerFound(discovery.Logger, discovery.Local.Entry.Groups.IsEmpty ? LogLevel.Warning : _node.WaitingLogLevel, name.Host, name.Port, fault.Detail);
                     hasWarned = true;
                 }

@@ -23,7 +23,6 @@ internal sealed class EventSubscription(
     private Exception? _failure;
     private bool _enumerated;
 
-    /// <summary>Whether the enumeration has finished.</summary>
     public bool IsAbandoned => _abandoned;
 
     public void Post(DiscoveryEvent item)

@@ -23,7 +23,6 @@ internal sealed class PeerClocks(DiscoveryDriver driver, TimeSpan tolerance)
     private readonly PeerLogLimiter _logLimiter = new(Interval, CatalogStore.MaxEntries);
     private int _running;
 
-    /// <summary>The maximum tolerated clock skew.</summary>
     public TimeSpan Tolerance => tolerance;
 
     /// <summary>Called when a background check finds excessive skew. Must not throw.</summary>

@@ -12,8 +12,8 @@ namespace Mosaik.Discovery.Driver;
 internal readonly record struct FollowedPeerUpdate(PeerId PeerId, PeerEntry? Entry, bool RttChanged);
 
 /// <summary>
-/// Subscribes to changes in the catalog entries and round-trip times of selected peers. Updates are coalesced per peer, so the queue never
-/// holds more items than there are followed peers, even if the reader is slow.
+/// Subscribes to changes in the catalog entries and round-trip times of selected peers. Updates are coalesced per peer, so the queue holds
+/// at most one item for each of those peers, even if the reader is slow.
 /// </summary>
 /// <remarks>
 /// A peer's removal from the catalog is not reported, because open connections keep using its last known entry. To consume updates, wait on
@@ -30,7 +30,6 @@ internal sealed class PeerFollower(DiscoveryHub hub, Signal signal) : IDisposabl
 
     public void Unfollow(PeerId peer) => hub.UnfollowPeer(peer, this);
 
-    /// <summary>Dequeues the oldest update.</summary>
     public bool TryTake(out FollowedPeerUpdate update) => _pending.TryTake(out update);
 
     /// <summary>Unsubscribes from all peers.</summary>

@@ -33,7 +33,6 @@ internal static class Ping
         }
     }
 
-    /// <summary>Performs the ping on an open link.</summary>
     public static async ValueTask<PingResult> ExchangeAsync(DiscoveryDriver driver, Link link, PeerId dialled, Deadline deadline)
     {
         await link.SendRawAsync(ReadOnlyMemory<byte>.Empty, deadline).ConfigureAwait(false);

@@ -60,7 +60,6 @@ internal sealed class StreamPeers : IDisposable
     /// <summary>Whether the subscription has stopped. Queued deltas can still be read.</summary>
     public bool IsEnded => _ended;
 
-    /// <summary>Dequeues the oldest delta.</summary>
     public bool TryTake(out StreamPeerDelta? delta) => _pending.TryTake(out delta);
 
     /// <summary>Queues a delta if the catalog change affects the stream.</summary>
@@ -92,7 +91,6 @@ internal sealed class StreamPeers : IDisposable
         _signal.Set();
     }
 
-    /// <summary>Ends the subscription.</summary>
     public void Dispose()
     {
         _onDisposed(this);

@@ -12,7 +12,9 @@ internal sealed partial class DiscoveryCore
     private DiscoveryTime _now; // the time of the current input
     private long _departuresSeen;
 
-    /// <summary>Starts an input. Use it as <c>using var input = Begin(now);</c> so that <see cref="Finish"/> runs on every exit path.</summary>
+    /// <summary>
+    /// Starts an input. Use it as <c>using var input = BeginInput(now);</c> so that <see cref="Finish"/> runs on every exit path.
+    /// </summary>
     private InputScope Begin(DiscoveryTime now)
     {
         _now = now;

@@ -294,7 +294,6 @@ internal sealed partial class DiscoveryCore
     /// </summary>
     public SyncStart? RequestSync(PeerId id) => _syncs.Request(id);
 
-    /// <summary>Called just before a sync sends its snapshot.</summary>
     public void OnSnapshotSent(long syncId) => _syncs.OnSnapshotSent(syncId);
 
     /// <summary>

@@ -38,7 +38,6 @@ internal sealed class SignatureCache
         }
     }
 
-    /// <summary>Remembers a triple that verifies.</summary>
     public void Add(PeerId key, UniqueId digest, Signature signature)
     {
         var triple = new Triple(key, digest, signature);

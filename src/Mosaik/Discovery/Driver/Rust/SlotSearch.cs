@@ -65,7 +65,7 @@ internal sealed class SlotSearch : DhtSearch
             _published = null; // another node has overwritten this node's slot
         if (slots.FirstOrDefault(s => s?.Node?.Id == Node.Id) is { } own)
         {
-            var isCurrent = own.Slot.Write(Node.Address).AsSpan().SequenceEqual(own.Item!.Value.Span); // not null: own.Node was parsed from this item
+            var isCurrent = own.Slot.Write(Node.Address).AsSpan().SequenceEqual(own.Item!.Value.Span); // not null: the node was parsed from this item
             if (!isCurrent)
                 _published = null;
             await ContactAllAsync(slots).ConfigureAwait(false);

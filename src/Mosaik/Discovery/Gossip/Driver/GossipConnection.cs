@@ -59,7 +59,6 @@ internal sealed partial class GossipConnection
 
     public PeerId Peer => Transport.RemoteId;
 
-    /// <summary>The number of open inbound streams.</summary>
     public int OpenInbound => Volatile.Read(ref _openInbound);
 
     public Use CurrentUse { get; set; }
@@ -70,10 +69,8 @@ internal sealed partial class GossipConnection
     /// <summary>The due time of the next idle check. Timers cannot be canceled, so an idle timer with any other due time is ignored.</summary>
     public TimeSpan? IdleCheckAt { get; set; }
 
-    /// <summary>Whether a timer is running to detect a stalled send queue.</summary>
     public bool IsQueueWatched { get; set; }
 
-    /// <summary>The number of received payloads that did not match their message id.</summary>
     public int BadIds { get; set; }
 
     /// <summary>Sends and receives until the connection closes, then posts a close notification after the last message.</summary>

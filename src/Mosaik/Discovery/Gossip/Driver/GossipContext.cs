@@ -25,7 +25,6 @@ internal sealed class GossipContext
     /// <summary>Receives peer addresses learned through gossip. Must not block or throw.</summary>
     public required Action<PeerId, IReadOnlyList<TransportAddress>> AddressesSeen { get; init; }
 
-    /// <summary>Called when the gossip loop fails.</summary>
     public required Action<string, Exception> Failed { get; init; }
 
     public required TimeProvider TimeProvider { get; init; }

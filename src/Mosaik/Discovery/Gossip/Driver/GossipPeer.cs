@@ -7,13 +7,11 @@ internal sealed class GossipPeer(PeerId id)
 {
     public PeerId Id { get; } = id;
 
-    /// <summary>Messages that wait for a connection.</summary>
     public Queue<Outgoing> Waiting { get; } = new();
 
     /// <summary>The running or queued dial, if any.</summary>
     public GossipDial? Dial { get; set; }
 
-    /// <summary>The connection used for sending, if any.</summary>
     public GossipConnection? Sending { get; set; }
 
     /// <summary>The connections that are no longer used for sending, oldest first.</summary>

@@ -14,7 +14,6 @@ internal sealed record BroadcastMessage(MessageId Id, ReadOnlyMemory<byte> Conte
     /// <inheritdoc/>
     public override GossipMessageKind Kind => GossipMessageKind.Gossip;
 
-    /// <summary>Whether the id is already known to match the content.</summary>
     private bool IsIdVerified { get; init; }
 
     /// <summary>Creates the message for a payload that this node originates.</summary>

@@ -8,7 +8,6 @@ namespace Mosaik.Discovery.Gossip.Protocol;
 /// <summary>Encodes and decodes gossip frames. A frame is a 4-byte big-endian length followed by a postcard-encoded message.</summary>
 internal static class GossipCodec
 {
-    /// <summary>The size of the length prefix.</summary>
     public const int PrefixLength = 4;
 
     private const uint Layers = 2, MembershipMessages = 6, BroadcastMessages = 4;

@@ -140,7 +140,6 @@ internal sealed class GossipCore
         _topicsOf.Remove(peer);
     }
 
-    /// <summary>Sets the peer data that this node advertises.</summary>
     public void UpdatePeerData(PeerData data)
     {
         _myData = data;

@@ -39,7 +39,7 @@ internal sealed partial class HyParViewCore
     private readonly HashSet<PeerId> _pending = [];
     private readonly HashSet<PeerId> _knownAlive = [];
     private readonly HashSet<PeerId> _refused = [];
-    private readonly HashSet<PeerId> _repliedTo = []; // the subset of _pending that was sent a reply, not a request
+    private readonly HashSet<PeerId> _repliedTo = []; // the subset of the pending peers that was sent a reply, not a request
     private readonly HashSet<PeerId> _repeatedRequests = [];
     private readonly HashSet<PeerId> _lateReplyExpected = [];
     private readonly HashSet<PeerId> _disconnectSent = [];
@@ -66,7 +66,6 @@ internal sealed partial class HyParViewCore
     /// <summary>The active view (the neighbors), oldest first.</summary>
     public IReadOnlyList<PeerId> Active => _active.Items;
 
-    /// <summary>The passive view.</summary>
     public IReadOnlyList<PeerId> Passive => _passive.Items;
 
     /// <summary>Peers that were asked to be neighbors and have not answered.</summary>
@@ -75,13 +74,11 @@ internal sealed partial class HyParViewCore
     /// <summary>Passive peers known to be alive, which stay in the view when their connection closes.</summary>
     public IReadOnlyCollection<PeerId> KnownAlive => _knownAlive;
 
-    /// <summary>The peers whose peer data is stored.</summary>
     public IReadOnlyCollection<PeerId> Known => _peerData.Keys;
 
     /// <summary>Whether a peer is a neighbor.</summary>
     public bool IsActive(PeerId peer) => _active.Contains(peer);
 
-    /// <summary>Sends Join to the peers.</summary>
     public void Join(IEnumerable<PeerId> peers)
     {
         foreach (var peer in peers)
@@ -179,7 +176,6 @@ internal sealed partial class HyParViewCore
         Finish();
     }
 
-    /// <summary>Sets the peer data that this node advertises.</summary>
     public void UpdateMyData(PeerData data) => _myData = data;
 
     /// <summary>

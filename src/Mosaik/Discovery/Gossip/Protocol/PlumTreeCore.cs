@@ -72,7 +72,6 @@ internal sealed partial class PlumTreeCore
     /// <summary>The neighbors that receive only IHave messages.</summary>
     public IReadOnlyCollection<PeerId> Lazy => _lazy;
 
-    /// <summary>The number of cached payloads.</summary>
     public int Cached => _recent.CachedCount;
 
     /// <summary>The number of ids kept for deduplication.</summary>

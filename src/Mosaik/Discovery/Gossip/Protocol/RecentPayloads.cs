@@ -26,7 +26,6 @@ internal sealed class RecentPayloads
     /// <summary>The number of ids.</summary>
     public int Count { get; private set; }
 
-    /// <summary>The number of cached payloads.</summary>
     public int CachedCount { get; private set; }
 
     public long CachedBytes { get; private set; }

@@ -20,6 +20,5 @@ internal sealed class RoundTrips(Func<PeerId, TimeSpan?> measured)
     /// <summary>Returns the round-trip time to a peer, or zero if it is unknown.</summary>
     public TimeSpan To(PeerId peer) => measured(peer) is { } time ? (time < MaxRtt ? time : MaxRtt) : TimeSpan.Zero;
 
-    /// <summary>Returns the maximum round-trip time among the peers.</summary>
     public TimeSpan Largest(IEnumerable<PeerId> peers) => peers.Select(To).DefaultIfEmpty().Max();
 }

@@ -8,7 +8,6 @@ namespace Mosaik.Discovery.Protocol.Announcing;
 /// </summary>
 internal sealed class AnnounceClock(DiscoveryOptions options, RandomSource random)
 {
-    /// <summary>The time at which the next keep-alive is due.</summary>
     public TimeSpan Next { get; private set; }
 
     /// <summary>Makes the first keep-alive due immediately.</summary>

@@ -26,7 +26,7 @@ namespace Mosaik.Discovery.Protocol.Announcing;
 /// </remarks>
 internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random)
 {
-    /// <summary>The maximum number of catalog peers joined per round.</summary>
+    /// <summary>The maximum number of catalog peers joined per round, in addition to the bootstrap peers.</summary>
     public const int MaxJoins = 16;
 
     /// <summary>
@@ -269,7 +269,6 @@ internal sealed class AnnounceCore(DiscoveryOptions options, RandomSource random
             Effects.PeersToResync.Add(AnyNeighbor());
     }
 
-    /// <summary>Stops all announcing and joining.</summary>
     public void Leave() => _hasLeft = true;
 
     /// <summary>Requests the announcements, joins and join cancellations that are due.</summary>

@@ -32,11 +32,9 @@ internal sealed record CatalogState
     public ImmutableSortedDictionary<PeerId, RttEstimate> Rtts { get; init; } =
         ImmutableSortedDictionary<PeerId, RttEstimate>.Empty;
 
-    /// <summary>The producers of each stream.</summary>
     public ImmutableSortedDictionary<StreamId, ImmutableSortedSet<PeerId>> ByStream { get; init; } =
         ImmutableSortedDictionary<StreamId, ImmutableSortedSet<PeerId>>.Empty;
 
-    /// <summary>The members of each group.</summary>
     public ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>> ByGroup { get; init; } =
         ImmutableSortedDictionary<GroupId, ImmutableSortedSet<PeerId>>.Empty;
 
@@ -56,7 +54,6 @@ internal sealed record CatalogState
     public CatalogTimes TimesAt(long nowMs, bool isRustPeer = false) =>
         new(nowMs, Lifetimes.MaxAgeMs(Options, isRustPeer), Options.MaxTimeDriftMs);
 
-    /// <summary>Returns the expiry time of a stored entry.</summary>
     public long ExpiryOf(SignedPeerEntry entry) =>
         ExpiryOverrides.TryGetValue(entry.Id, out var expiry) ? expiry : Saturating.Add(entry.Version.Update, Options.PurgeAfterMs);
 

@@ -69,7 +69,6 @@ internal sealed class CatalogStore
     /// </summary>
     public long SignedDepartures { get; private set; }
 
-    /// <summary>The number of signed entries.</summary>
     public int Count => _signed.Count;
 
     public bool Contains(PeerId id) => Find(id) is not null;
@@ -86,7 +85,7 @@ internal sealed class CatalogStore
             if (slot.IsOverdue || nowMs - slot.ReceivedMs < _lifetimes.KeepAliveTimeoutOf(slot))
                 continue;
             slot.IsOverdue = true;
-            overdue.Add(slot.Signed!); // not null: _signedReceipts contains only signed entries
+            overdue.Add(slot.Signed!); // not null: this list contains only signed entries
         }
         return overdue;
     }

@@ -36,7 +36,6 @@ internal sealed class Lifetimes(DiscoveryOptions options)
         return slot.RefreshIntervalMs > maxInterval ? Math.Max(timeout, JitterRatio * slot.RefreshIntervalMs) : timeout;
     }
 
-    /// <summary>Returns the expiry time of a slot's signed entry.</summary>
     public long ExpiryOf(CatalogSlot slot, SignedPeerEntry entry)
     {
         var lifetime = entry.Entry.IsRustPeer ? Math.Max(options.PurgeAfterMs, KeepAliveTimeoutOf(slot)) : options.PurgeAfterMs;

@@ -32,7 +32,6 @@ internal sealed class SnapshotScan
     /// <summary>The entries that were rejected without verification, with the reasons.</summary>
     public IReadOnlyList<(PeerId Id, UpsertResult Result)> Refused => _refused;
 
-    /// <summary>The ids of all scanned entries.</summary>
     public IReadOnlyList<PeerId> Listed => _listed;
 
     /// <summary>

@@ -22,7 +22,6 @@ internal readonly record struct Tombstone(PeerVersion Last, long EarlierUntilMs,
     /// </summary>
     public static Tombstone OfExpiry(PeerVersion last, long expiryMs) => new(last, long.MinValue, expiryMs);
 
-    /// <summary>Whether the tombstone has not expired.</summary>
     public bool IsAlive(long nowMs) => nowMs <= ExpiryMs;
 
     /// <summary>Whether an entry with this version must be rejected.</summary>

@@ -23,7 +23,7 @@ internal static class Descriptions
     /// </summary>
     public static TicketClass GroupDefinitions { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/definitions/1"u8);
 
-    /// <summary>The class of the ticket in which a node announces the use of its quotas. It does not count against ticket limits.</summary>
+    /// <summary>The ticket class under which a node publishes its quota usage. That ticket is exempt from the ticket limits.</summary>
     public static TicketClass QuotaUsage { get; } = (TicketClass)UniqueId.Hash("mosaik.net/groups/quotas/1"u8);
 
     public static TicketClass ClassOf(string name)

@@ -16,7 +16,6 @@ internal sealed class RustPeerPings
     /// <summary>The maximum number of pings per round. If there are more peers, they are pinged in round-robin order.</summary>
     public const int MaxPerRound = 16;
 
-    /// <summary>The time between rounds.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
     /// <summary>How long pinging continues. This is twice the connection idle timeout.</summary>

@@ -9,16 +9,12 @@ internal sealed class RunningSyncs
     private readonly Dictionary<long, RunningSync> _byId = [];
     private long _lastId;
 
-    /// <summary>The number of background syncs.</summary>
     public int Background { get; private set; }
 
-    /// <summary>The number of <see cref="SyncKind.Refresh"/> syncs.</summary>
     public int Refreshing { get; private set; }
 
-    /// <summary>The number of <see cref="SyncKind.Learned"/> syncs.</summary>
     public int Learning { get; private set; }
 
-    /// <summary>The number of <see cref="SyncKind.Reconnect"/> syncs.</summary>
     public int Reconnecting { get; private set; }
 
     public int CountOf(PeerId peer) => Of(peer).Count;

@@ -10,7 +10,6 @@ internal sealed class SyncPeer
     /// <summary>Failures since the last success.</summary>
     public int Failures { get; set; }
 
-    /// <summary>When the last attempt failed.</summary>
     public TimeSpan LastAttempt { get; set; }
 
     /// <summary>When the last sync, in either direction, succeeded.</summary>

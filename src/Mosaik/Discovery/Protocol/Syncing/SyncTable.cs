@@ -64,7 +64,6 @@ internal sealed partial class SyncTable(RandomSource random, TimeSpan? refreshAf
 
     private bool HasLearnedSlot => !IsAnnounced || _running.Learning < MaxLearning;
 
-    /// <summary>Makes a peer a candidate for a sync.</summary>
     public void Observe(PeerId id, SyncReason reason, TimeSpan now, TimeSpan persistFor)
     {
         if (reason == SyncReason.Learned && _skipped.Contains(id))
