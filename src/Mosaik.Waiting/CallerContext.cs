@@ -51,7 +51,7 @@ public static class CallerContext
             return timeProvider.CreateTimer(callback, state, dueTime, period);
     }
 
-    /// <summary>A scope in which execution context flow is suppressed.</summary>
+    /// <summary>A scope in which execution context flow is suppressed, so that the caller's context is absent from new work.</summary>
     public readonly ref struct Absence
     {
         private readonly AsyncFlowControl? _flow;

@@ -28,8 +28,8 @@ internal static class ContinuationChain
     private static bool IsHandingOff;
 
     /// <summary>
-    /// Until the scope is disposed, the first internal loop that this thread wakes becomes the successor, which saves waking a pool thread.
-    /// The caller must not block in the scope, and must await or call <see cref="QueueNext"/> soon afterwards.
+    /// Opens a scope in which the first internal continuation (<see cref="NodeWork"/>) that this thread wakes becomes the successor. This
+    /// avoids waking a pool thread. The caller must not block in the scope, and must await or call <see cref="QueueNext"/> soon afterwards.
     /// </summary>
     public static HandOffScope BeginHandOff()
     {
@@ -38,7 +38,7 @@ internal static class ContinuationChain
         return scope;
     }
 
-    /// <summary>Makes node work the successor if this thread is in a scope of <see cref="BeginHandOff"/>.</summary>
+    /// <summary>Makes <paramref name="work"/> the successor if this thread is inside a <see cref="BeginHandOff"/> scope.</summary>
     public static bool TryHandOff(IPoolWork work) => IsHandingOff && TryRunNext(work);
 
     /// <summary>Runs a continuation and its successors.</summary>

@@ -43,7 +43,6 @@ internal abstract class WaitSource<T> : IValueTaskSource<T>, IValueTaskSource, I
     /// <summary>The cancellation token of the pending wait. The owner sets it when it starts the wait.</summary>
     internal CancellationToken Token { get; set; }
 
-    /// <summary>The task of the pending wait.</summary>
     internal ValueTask<T> Task => new(this, _version);
 
     internal ValueTask UntypedTask => new(this, _version);

@@ -63,7 +63,7 @@ internal sealed class Bbr : CongestionController
     /// <summary>The estimated bandwidth of the path.</summary>
     public double BytesPerSecond => _bandwidth.Value * TimeSpan.TicksPerSecond;
 
-    /// <summary>The minimum RTT, raised to the timer granularity if necessary, because the window must last until the next timer tick.</summary>
+    /// <summary>The minimum RTT, but at least one timer tick, because the window must last until the next tick.</summary>
     private TimeSpan MinRtt => _minRtt is { Shortest: var shortest } && shortest > Pacer.MinPacedRtt ? shortest : Pacer.MinPacedRtt;
 
     private long BandwidthDelayProduct => (long)(_bandwidth.Value * MinRtt.Ticks);

@@ -23,13 +23,10 @@ internal abstract class CongestionController
         Window = Math.Min(10L * maxDatagramSize, Math.Max(InitialWindowBytes, 2L * maxDatagramSize));
     }
 
-    /// <summary>The ECN validation state of this path.</summary>
     public EcnMarking Ecn { get; } = new();
 
-    /// <summary>The maximum datagram size on this path, in bytes.</summary>
     public int MaxDatagramSize { get; set; }
 
-    /// <summary>The smallest window: two datagrams.</summary>
     public long MinimumWindow => 2L * MaxDatagramSize;
 
     /// <summary>Bytes that may be in flight.</summary>
@@ -44,10 +41,8 @@ internal abstract class CongestionController
     /// <summary>Total bytes of sent packets that counted as in flight.</summary>
     public long BytesSent { get; private set; }
 
-    /// <summary>Bytes that may be sent now.</summary>
     public long Available => Math.Max(0, Window - BytesInFlight);
 
-    /// <summary>Whether the window still doubles per round trip.</summary>
     public bool IsSlowStart => Window < SlowStartThreshold;
 
     /// <summary>The number of window reductions.</summary>
@@ -65,7 +60,6 @@ internal abstract class CongestionController
     /// <summary>When the window was last reduced.</summary>
     protected TimeSpan? RecoveryStart { get; set; }
 
-    /// <summary>When the newest packet was sent.</summary>
     protected TimeSpan LastSent { get; private set; }
 
     /// <summary>Whether the window has been fully used since this flag was last cleared.</summary>

@@ -35,14 +35,12 @@ internal sealed class EcnMarking
     /// <summary>Whether outgoing packets should be marked ECT(0).</summary>
     public bool ShouldMark => !HasFailed && (_hasPassed || _tested < TestPackets);
 
-    /// <summary>Records that a marked packet was sent.</summary>
     public void OnSent()
     {
         if (!_hasPassed)
             _tested++;
     }
 
-    /// <summary>Records the loss of a marked packet that was sent at <paramref name="sentAt"/>.</summary>
     public void OnLost(TimeSpan now, TimeSpan sentAt)
     {
         if (_hasPassed && sentAt <= _lossNoticedAt)

@@ -9,7 +9,6 @@ namespace Mosaik.Quic.Congestion;
 /// </remarks>
 internal sealed class HyStart
 {
-    /// <summary>The number of RTT samples required to evaluate a round.</summary>
     public const int MinSamples = 8;
 
     public const int ConservativeRounds = 5;
@@ -31,7 +30,6 @@ internal sealed class HyStart
     /// <summary>Whether slow start should end.</summary>
     public bool IsComplete => _rounds >= ConservativeRounds;
 
-    /// <summary>Returns the window increase for <paramref name="bytes"/> acknowledged bytes.</summary>
     public long GrowthFor(long bytes) => IsConservative ? Math.Max(1, bytes / ConservativeDivisor) : bytes;
 
     /// <summary>Starts a new round. Called once per round trip.</summary>
@@ -42,7 +40,6 @@ internal sealed class HyStart
         (_lastRoundMinRtt, _currentRoundMinRtt, _samples) = (_currentRoundMinRtt, TimeSpan.MaxValue, 0);
     }
 
-    /// <summary>Records an RTT sample for the current round.</summary>
     public void OnSample(TimeSpan rtt)
     {
         if (rtt < _currentRoundMinRtt)

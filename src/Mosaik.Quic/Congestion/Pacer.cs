@@ -16,10 +16,8 @@ internal sealed class Pacer
     /// <summary>The rate relative to window / RTT.</summary>
     public const double Gain = 1.25;
 
-    /// <summary>The minimum bucket capacity.</summary>
     public const int MinBurstDatagrams = 10;
 
-    /// <summary>The maximum bucket capacity.</summary>
     public const int MaxBurstDatagrams = 64;
 
     /// <summary>The bucket capacity, as time at the pacing rate.</summary>
@@ -43,7 +41,6 @@ internal sealed class Pacer
     private bool _refilling;
     private bool _paced;
 
-    /// <summary>Bytes a full bucket holds.</summary>
     public long Capacity => (long)_capacity;
 
     /// <summary>

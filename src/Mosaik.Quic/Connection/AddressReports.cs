@@ -16,10 +16,8 @@ internal sealed class AddressReports(bool isClient)
     /// <summary>The most recently reported address; null before the first report.</summary>
     public IPEndPoint? Newest { get; private set; }
 
-    /// <summary>Whether a report is due for a client at this address.</summary>
     public bool IsDue(IPEndPoint client) => !isClient && (_isLost || !client.Equals(Newest));
 
-    /// <summary>Writes the report, if it is due and fits.</summary>
     public void WriteFrame(IPEndPoint client, ref FrameWriter writer, ref SentFrameList frames)
     {
         var number = _number + 1 ?? 0;

@@ -16,7 +16,6 @@ internal sealed class CloseNotice(QuicCloseInfo info, ulong frameType)
     private ulong _datagrams;
     private ulong _resendThreshold = 1;
 
-    /// <summary>Whether the frame needs to be sent.</summary>
     public bool IsPending { get; private set; } = true;
 
     /// <summary>Schedules the frame again in response to incoming datagrams, with exponential backoff.</summary>

@@ -69,7 +69,6 @@ internal sealed class ConnectionEvents(StreamSet streams)
         return true;
     }
 
-    /// <summary>Discards the queued events.</summary>
     public void Clear() => _queue.Clear();
 }
 

@@ -67,7 +67,6 @@ internal sealed class ConnectionHandshake : IDisposable
     /// <summary>The peer's transport parameters, once they are known.</summary>
     public TransportParameters? PeerParameters { get; private set; }
 
-    /// <summary>Whether the TLS handshake is complete.</summary>
     public bool IsComplete { get; private set; }
 
     /// <summary>Whether any packet from the peer has been authenticated.</summary>
@@ -82,7 +81,6 @@ internal sealed class ConnectionHandshake : IDisposable
     /// <summary>The application protocol agreed on; empty before the handshake is complete.</summary>
     public string Alpn => IsComplete ? _tls?.Alpn ?? "" : "";
 
-    /// <summary>Whether a HANDSHAKE_DONE or NEW_TOKEN frame is waiting to be sent.</summary>
     public bool HasPendingFrames => _handshakeDonePending || _newTokenPending;
 
     /// <summary>Starts TLS as a client that expects the server to have <paramref name="peerKey"/>.</summary>
@@ -214,7 +212,6 @@ internal sealed class ConnectionHandshake : IDisposable
         _newTokenPending = true;
     }
 
-    /// <summary>Writes the pending HANDSHAKE_DONE and NEW_TOKEN frames if they fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         if (_handshakeDonePending && writer.TryWriteHandshakeDone())

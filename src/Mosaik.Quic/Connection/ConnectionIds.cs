@@ -43,7 +43,6 @@ internal sealed class ConnectionIds
     /// <summary>The ids issued by the peer.</summary>
     public RemoteConnectionIds Remote { get; }
 
-    /// <summary>Whether NEW_CONNECTION_ID or RETIRE_CONNECTION_ID frames are waiting to be sent.</summary>
     public bool HasPendingFrames => Local.HasPendingFrames || Remote.HasPendingFrames;
 
     /// <summary>Creates an empty set for another path of this connection. It is inactive until <see cref="BeginUse"/>.</summary>
@@ -130,7 +129,6 @@ internal sealed class ConnectionIds
     public bool IsStatelessReset(ReadOnlySpan<byte> datagram) =>
         datagram.Length >= StatelessResetToken.MinDatagramLength && Remote.IsStatelessReset(datagram);
 
-    /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         if (Local.HasPendingFrames)
@@ -139,7 +137,6 @@ internal sealed class ConnectionIds
             Remote.WriteFrames(ref writer, ref frames);
     }
 
-    /// <summary>Removes the peer's reset token from the endpoint.</summary>
     public void UnregisterPeerToken()
     {
         if (_registeredToken is { } old)

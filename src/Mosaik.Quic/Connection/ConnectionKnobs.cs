@@ -30,6 +30,5 @@ internal sealed record ConnectionKnobs
     /// <summary>The destination id of a client's first Initial packet. If empty, 20 random bytes are used.</summary>
     public ReadOnlyMemory<byte> OriginalDestination { get; init; }
 
-    /// <summary>Whether the client omits the TLS server name extension (SNI).</summary>
     public bool OmitServerName { get; init; }
 }

@@ -99,7 +99,6 @@ internal sealed record ConnectionSettings
     /// <summary>Creates a path's congestion controller from its maximum datagram size.</summary>
     public Func<int, CongestionController> NewCongestionController { get; init; } = static size => new Cubic(size);
 
-    /// <summary>The version a client starts with.</summary>
     public uint InitialVersion { get; init; } = PacketHeader.Version1;
 
     /// <summary>Test options; never set in production.</summary>
@@ -108,7 +107,6 @@ internal sealed record ConnectionSettings
     /// <summary>The cap on timeouts: effectively infinite, but safe to add to a timestamp without overflow.</summary>
     public static TimeSpan LongestTimeout { get; } = TimeSpan.FromMilliseconds(1L << 40);
 
-    /// <summary>Creates the connection settings from <paramref name="options"/>.</summary>
     public static ConnectionSettings From(
         QuicOptions options, Ed25519SigningKey identity, Action<string>? keyLog) => new()
         {

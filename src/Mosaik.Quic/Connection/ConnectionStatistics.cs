@@ -14,7 +14,6 @@ internal sealed class ConnectionStatistics
 
     public ulong DuplicatePackets;
 
-    /// <summary>Packets whose authentication failed.</summary>
     public ulong DecryptionFailures;
 
     /// <summary>The number of times that the connection switched to a new peer address.</summary>

@@ -93,7 +93,6 @@ internal sealed class DatagramBuilder(
         Length += packet.SealedLength;
     }
 
-    /// <summary>Discards the current packet.</summary>
     public void Abandon() => Frames.Release();
 
     /// <summary>Pads the last packet until the datagram has <paramref name="target"/> bytes or is full.</summary>

@@ -43,13 +43,10 @@ internal sealed class DatagramExchange(int queueLength, ConnectionHandshake hand
         return true;
     }
 
-    /// <summary>Queues the payload of a received DATAGRAM frame.</summary>
     public void OnReceived(ReadOnlySpan<byte> datagram) => _incoming.Add(datagram);
 
-    /// <summary>Takes the oldest datagram received.</summary>
     public bool TryRead([NotNullWhen(true)] out byte[]? datagram) => _incoming.TryTake(out datagram);
 
-    /// <summary>Writes the queued datagrams that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         while (_outgoing.TryPeek(out var datagram))

@@ -9,7 +9,6 @@ namespace Mosaik.Quic.Connection;
 /// <summary>The result of decrypting a packet.</summary>
 internal enum DecryptionResult
 {
-    /// <summary>The packet was decrypted and authenticated.</summary>
     Decrypted,
 
     /// <summary>The keys for the packet's level are not available yet or were discarded.</summary>
@@ -64,7 +63,6 @@ internal sealed class EncryptionLevels
     /// <summary>The levels, in the order in which packets are coalesced.</summary>
     public ReadOnlySpan<LevelState> All => _levels;
 
-    /// <summary>Whether the Initial or Handshake level has CRYPTO data to send.</summary>
     public bool HasHandshakeData =>
         this[EncryptionLevel.Initial].Crypto.HasPendingFrames || this[EncryptionLevel.Handshake].Crypto.HasPendingFrames;
 
@@ -73,7 +71,6 @@ internal sealed class EncryptionLevels
     /// <summary>Switches to the 1-RTT level of a new active path.</summary>
     public void Use(LevelState application) => _levels[(int)EncryptionLevel.OneRtt] = Application = application;
 
-    /// <summary>Whether packets of a level can be sent.</summary>
     public bool CanSeal(LevelState state) => state.Level == EncryptionLevel.OneRtt ? OneRtt.CanWrite : state.Write is not null;
 
     /// <summary>Whether the previous level has unread CRYPTO data, which is an error when new keys arrive (RFC 9001 §4.1.3).</summary>

@@ -16,7 +16,6 @@ internal ref struct IncomingPacket(TimeSpan now, NumberedPath arrivalPath, in Pa
     /// <summary>The source and destination addresses.</summary>
     public readonly PathAddress Path = path;
 
-    /// <summary>The datagram's ECN codepoint.</summary>
     public readonly Ecn Ecn = ecn;
 
     /// <summary>The bytes that <see cref="Header"/> points into.</summary>

@@ -42,7 +42,6 @@ internal sealed class LevelState(EncryptionLevel level, PacketSpace space, Crypt
         Crypto.Dispose();
     }
 
-    /// <summary>Disposes the keys.</summary>
     public void ReleaseKeys()
     {
         Read?.Dispose();

@@ -57,7 +57,7 @@ internal sealed class OneRttKeys : IDisposable
     private bool _writePhaseAcknowledged;           // the peer has acknowledged a packet of the current write phase
     private readonly ulong _updateAfter;
 
-    /// <summary>Creates the set without keys.</summary>
+    /// <summary>Creates an instance without keys.</summary>
     /// <param name="updateAfter">The packet count that triggers an update; 0 = shortly before the cipher suite's limit.</param>
     public OneRttKeys(ulong updateAfter) => _updateAfter = updateAfter;
 
@@ -194,7 +194,6 @@ internal sealed class OneRttKeys : IDisposable
         return true;
     }
 
-    /// <summary>Discards the old read keys.</summary>
     public void DropPrevious()
     {
         _previousRead?.Dispose();

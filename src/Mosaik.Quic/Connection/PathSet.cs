@@ -6,8 +6,7 @@ namespace Mosaik.Quic.Connection;
 
 /// <summary>
 /// Handles address validation and migration for one path id (RFC 9000 §8, §9). Tracks the peer's current and previous addresses, the
-/// candidate address that a client is validating (the trial), and the source of the last PATH_CHALLENGE. Only this class changes the
-/// address of a path id.
+/// candidate address that a client is validating, and the source of the last PATH_CHALLENGE. Only this class changes a path's address.
 /// </summary>
 /// <remarks>
 /// <see cref="PathMigration"/> switches addresses, and this class then updates loss detection and connection ids. A server migrates
@@ -39,7 +38,6 @@ internal sealed class PathSet(
     private bool _mayMigrate;
     private bool _needsPadding;
 
-    /// <summary>The path that data is sent on.</summary>
     public PathState Current => migration.Current;
 
     /// <summary>Whether a client's requested migration is in progress.</summary>
@@ -145,7 +143,7 @@ internal sealed class PathSet(
         {
             return;
         }
-        // If only our local address changed, Accept has already credited this datagram.
+        // If only our local address changed, TryAcceptDatagram has already credited this datagram.
         if (packet.Path != previous)
             Current.OnDatagramReceived(packet.DatagramLength);
         OnPathChanged(packet.Now);
@@ -166,7 +164,6 @@ internal sealed class PathSet(
         _offPathResponse = (packet.Path, data, maxSize, packet.Header.DestinationConnectionId != _lastDestinationId);
     }
 
-    /// <summary>Handles PATH_RESPONSE.</summary>
     public void OnResponse(TimeSpan now, ulong data)
     {
         if (TryFinishMigration(now, data) || !migration.OnPathResponse(data))

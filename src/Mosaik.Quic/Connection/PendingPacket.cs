@@ -7,7 +7,6 @@ namespace Mosaik.Quic.Connection;
 /// <summary>A packet whose frames are written but not yet encrypted, so that it can still be padded.</summary>
 internal struct PendingPacket
 {
-    /// <summary>The encryption level.</summary>
     public LevelState State;
 
     /// <summary>The packet's offset in its datagram.</summary>

@@ -13,7 +13,6 @@ internal sealed partial class QuicConnectionCore
     /// <summary>Why the connection closed; null until then.</summary>
     public QuicCloseInfo? CloseInfo { get; private set; }
 
-    /// <summary>Whether CONNECTION_CLOSE is waiting to be sent.</summary>
     public bool IsClosePending => _closeNotice is { IsPending: true };
 
     /// <summary>

@@ -223,7 +223,7 @@ internal sealed partial class QuicConnectionCore
                     // Not retransmitted: an ACK is rebuilt from newer state, and a challenge has its own timer.
                     break;
                 case SentFrameKind.ObservedAddress:
-                    _reports!.OnLost(frame.Id);     // only _reports sends this frame
+                    _reports!.OnLost(frame.Id);     // only _addressReports sends this frame
                     break;
                 case >= SentFrameKind.PathAbandon:
                     _multipath!.OnLost(frame);  // only _multipath sends these frames

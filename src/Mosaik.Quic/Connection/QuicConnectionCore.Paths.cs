@@ -14,10 +14,8 @@ internal sealed partial class QuicConnectionCore
     /// <summary>On an address discovery client, the server's certificate chain, leaf first.</summary>
     public IReadOnlyList<byte[]> PeerCertificates => _handshake.PeerCertificates;
 
-    /// <summary>The address of the active path.</summary>
     public PathAddress Path => _paths.Current.Address;
 
-    /// <summary>The smoothed round-trip time of the path in use.</summary>
     public TimeSpan SmoothedRtt => _loss.Rtt.Smoothed;
 
     /// <summary>The current maximum datagram size, in bytes.</summary>

@@ -118,7 +118,6 @@ internal sealed partial class QuicConnectionCore
     /// <summary>The size of the largest datagram that can be sent now; 0 unless both sides enable datagrams.</summary>
     public int MaxDatagramLength => _datagrams?.MaxLength ?? 0;
 
-    /// <summary>See <see cref="DatagramExchange.Dropped"/>.</summary>
     public long DroppedDatagrams => _datagrams?.Dropped ?? 0;
 
     /// <summary>Queues a datagram. Returns false if it exceeds <see cref="MaxDatagramLength"/> or the connection is not open.</summary>

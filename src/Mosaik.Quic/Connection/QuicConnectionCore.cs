@@ -110,7 +110,6 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
     /// <summary>Recovery state, for tests and traces.</summary>
     public LossDetector Recovery => _loss;
 
-    /// <summary>The keys of the 1-RTT level.</summary>
     public OneRttKeys OneRttKeys => _levels.OneRtt;
 
     /// <summary>Keys, CRYPTO data and packet numbers of a level, for tests.</summary>
@@ -121,7 +120,6 @@ internal sealed partial class QuicConnectionCore : ISentFrameHandler, IDisposabl
 
     private bool IsAlive => State is ConnectionState.Handshaking or ConnectionState.Open;
 
-    /// <summary>The endpoint's bookkeeping for this connection.</summary>
     internal EndpointBookkeeping Bookkeeping;
 
     /// <summary>Connects to the peer that owns <paramref name="peerKey"/>, or to an address discovery server if the key is empty.</summary>

@@ -13,9 +13,7 @@ internal readonly record struct Transmit(PathAddress Path, int Length, int Segme
     /// <summary>The maximum number of datagrams in a batch.</summary>
     public const int MaxSegments = 32;
 
-    /// <summary>The maximum size of a batch, in bytes.</summary>
     public const int MaxBytes = 60_000;
 
-    /// <summary>The number of datagrams.</summary>
     public int DatagramCount => SegmentSize == 0 ? 0 : (Length + SegmentSize - 1) / SegmentSize;
 }

@@ -4,10 +4,8 @@ namespace Mosaik.Quic.Crypto;
 /// <remarks>AES-GCM uses CPU intrinsics if they are available. All other cases use the .NET cryptography classes (docs/internals/aes-gcm.md).</remarks>
 internal abstract class Aead : IDisposable
 {
-    /// <summary>Length of a nonce.</summary>
     internal const int NonceLength = 12;
 
-    /// <summary>Length of a tag.</summary>
     internal const int TagLength = 16;
 
     /// <summary>Whether new keys use <see cref="AesGcmInstructions"/>. An application can opt out with an AppContext switch.</summary>

@@ -37,7 +37,6 @@ internal static class CipherSuiteExtensions
         /// <summary>The hash length in bytes, which is also the length of every secret in the key schedule.</summary>
         internal int HashLength => suite == CipherSuite.Aes256GcmSha384 ? 48 : 32;
 
-        /// <summary>The hash of the suite.</summary>
         internal HashAlgorithmName Hash =>
             suite == CipherSuite.Aes256GcmSha384 ? HashAlgorithmName.SHA384 : HashAlgorithmName.SHA256;
 

@@ -21,11 +21,9 @@ internal static class InitialKeys
     internal static (PacketKeys Client, PacketKeys Server) Derive(ReadOnlySpan<byte> destinationConnectionId) =>
         (DeriveClient(destinationConnectionId), DeriveServer(destinationConnectionId));
 
-    /// <summary>Derives the client's write keys.</summary>
     internal static PacketKeys DeriveClient(ReadOnlySpan<byte> destinationConnectionId) =>
         Derive(destinationConnectionId, "client in"u8);
 
-    /// <summary>Derives the server's write keys.</summary>
     internal static PacketKeys DeriveServer(ReadOnlySpan<byte> destinationConnectionId) =>
         Derive(destinationConnectionId, "server in"u8);
 

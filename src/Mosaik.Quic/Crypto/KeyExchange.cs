@@ -8,7 +8,6 @@ internal abstract class KeyExchange : IDisposable
     /// <summary>Both supported groups produce a 32-byte secret.</summary>
     internal const int SharedSecretLength = 32;
 
-    /// <summary>The group of the key.</summary>
     internal abstract NamedGroup Group { get; }
 
     /// <summary>The public key, encoded as a TLS key share.</summary>

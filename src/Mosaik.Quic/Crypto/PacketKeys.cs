@@ -64,7 +64,6 @@ internal sealed class PacketKeys : IDisposable
         return keys;
     }
 
-    /// <summary>The suite these keys belong to.</summary>
     internal CipherSuite Suite => _suite;
 
     /// <summary>The header protection of this level and direction, the same for every generation.</summary>
@@ -104,7 +103,6 @@ internal sealed class PacketKeys : IDisposable
         return _aead.TryOpen(nonce, payload, tag, header);
     }
 
-    /// <summary>Disposes the AEAD, zeroes the secret and releases the header protection.</summary>
     public void Dispose()
     {
         if (_disposed)

@@ -5,7 +5,6 @@ namespace Mosaik.Quic.Crypto;
 /// <summary>The integrity tag at the end of a Retry packet (RFC 9001 §5.8).</summary>
 internal static class RetryIntegrityTag
 {
-    /// <summary>Length of the tag.</summary>
     internal const int Length = 16;
 
     private const int MaxConnectionIdLength = 20;

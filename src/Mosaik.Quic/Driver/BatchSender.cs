@@ -28,7 +28,6 @@ internal sealed class BatchSender(QuicEndpointCore core, EndpointSockets sockets
     /// <summary>When to retry a blocked batch; <see cref="TimeSpan.MaxValue"/> if there is none.</summary>
     public TimeSpan RetryAt => _isBlocked ? _retryAt : TimeSpan.MaxValue;
 
-    /// <summary>Sends up to <paramref name="batches"/> batches.</summary>
     public BatchSendResult Send(TimeSpan now, int batches)
     {
         if (_isBlocked)

@@ -65,7 +65,6 @@ internal sealed partial class ConnectionDriver : IConnectionListener
     /// <summary>The connect operation that is waiting for the handshake.</summary>
     public ConnectOperation? Connecting { get; set; }
 
-    /// <summary>True once the handshake has completed.</summary>
     public bool IsConnected { get; private set; }
 
     public ValueTask<QuicCloseInfo> WaitClosedAsync(CancellationToken cancellationToken) =>
@@ -304,10 +303,7 @@ internal sealed partial class ConnectionDriver : IConnectionListener
         ArgumentOutOfRangeException.ThrowIfGreaterThan(code, (1UL << 62) - 1);
     }
 
-    /// <summary>
-    /// The queues for one stream type. Ready holds incoming streams that have not been accepted. Accepting holds accept calls, which wait
-    /// only while Ready is empty. Opening holds open calls that are blocked by the peer's stream limit.
-    /// </summary>
+    /// <summary>The queues for one stream type. Accept calls wait for an incoming stream, and open calls for the peer's stream limit.</summary>
     private sealed class StreamQueues
     {
         public LinkedList<StreamDriver> Ready { get; } = new();

@@ -9,9 +9,9 @@ namespace Mosaik.Quic.Driver;
 /// <remarks>
 /// <para>Call <see cref="TryEnter"/>. On success, access the state and call <see cref="Leave"/>; otherwise call <see cref="Post"/>. Leave
 /// checks the queue again after releasing the lock, so posted work is never lost.</para> <para>A thread can also request a <em>turn</em>:
-/// one run of the endpoint's event loop, which sends packets and arms timers. A <see cref="EventLoopBudget"/> limits how much work the lock
-/// holder does. The remaining work is scheduled on another thread.</para> <para>No user code runs under the lock: continuations are posted
-/// to the scheduler.</para>
+/// one run of the endpoint's event loop, which sends packets and arms timers. An <see cref="EventLoopBudget"/> limits how much work the
+/// lock holder does. The remaining work is scheduled on another thread.</para> <para>No user code runs under the lock: continuations are
+/// posted to the scheduler.</para>
 /// </remarks>
 /// <param name="runPosted">Runs posted work within a budget.</param>
 /// <param name="scheduleRemainingWork">Schedules another thread to run the remaining work.</param>
@@ -24,7 +24,6 @@ internal sealed class DriverLock(Action<EventLoopBudget> runPosted, Action sched
     /// <summary>Whether work or a turn request is pending.</summary>
     public bool HasPosted => !_queue.IsEmpty || Volatile.Read(ref _turnRequested) != 0;
 
-    /// <summary>Acquires the lock if it is free.</summary>
     public bool TryEnter() => Volatile.Read(ref _entered) == 0 && Interlocked.CompareExchange(ref _entered, 1, 0) == 0;
 
     /// <summary>Tries to acquire the lock, spinning for a few microseconds, which is cheaper than waking the caller later.</summary>
@@ -64,7 +63,6 @@ internal sealed class DriverLock(Action<EventLoopBudget> runPosted, Action sched
         scheduleRemainingWork();
     }
 
-    /// <summary>Runs a turn and releases the lock.</summary>
     public void RunTurnAndLeave(in EventLoopBudget budget)
     {
         Interlocked.Exchange(ref _turnRequested, 1);

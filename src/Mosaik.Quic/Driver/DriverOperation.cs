@@ -56,7 +56,6 @@ internal abstract class DriverOperation<T>(QuicEndpointDriver driver) : WaitSour
     /// <summary>Completes the operation if possible, and otherwise adds it to its wait queue.</summary>
     protected abstract void Attempt();
 
-    /// <summary>Removes the cancelled operation from its wait queue.</summary>
     protected abstract void RemoveFromWaitQueue();
 
     protected override void TryCancel(CancellationToken token) => driver.EventLoop.Post(new Cancellation(this, token));

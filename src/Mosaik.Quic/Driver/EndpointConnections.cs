@@ -44,7 +44,6 @@ internal sealed class EndpointConnections(QuicEndpointDriver driver, QuicEndpoin
         return any;
     }
 
-    /// <summary>Waits for the next incoming connection.</summary>
     public ValueTask<QuicConnection> AcceptAsync(CancellationToken cancellationToken) =>
         driver.Start(new AcceptOperation(this, driver), cancellationToken);
 

@@ -56,13 +56,12 @@ internal sealed class EndpointEventLoop : IThreadPoolWorkItem, IDisposable
     public bool IsTurnPending => _work.HasWork;
 
     /// <summary>
-    /// How many continuations are likely to write soon. Internal loops that wait for a thread count like pending readers, so that the
-    /// messages of several busy groups share a packet.
+    /// The number of continuations that are likely to write soon. Includes the node's internal loops that are queued on the thread pool, so
+    /// that the messages of several busy groups can share a packet.
     /// </summary>
     private int ExpectedWriters =>
         Math.Max(Volatile.Read(ref _pendingReaders), ReferenceEquals(Scheduler, TaskScheduler.Default) ? NodeWorkItem.WaitingCount : 0);
 
-    /// <summary>Acquires the lock if it is free.</summary>
     public bool TryEnter()
     {
         if (!_lock.TryEnter())

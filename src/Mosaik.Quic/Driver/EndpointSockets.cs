@@ -74,7 +74,6 @@ internal sealed class EndpointSockets
     /// <summary>When <see cref="Reopen"/> must be called; null if no socket needs to be replaced.</summary>
     public TimeSpan? ReopenAt => _reopenAt;
 
-    /// <summary>Starts receiving.</summary>
     public void Start()
     {
         foreach (var entry in _shared)
@@ -143,7 +142,6 @@ internal sealed class EndpointSockets
         Side.Add(now, remote, new EndpointSocket(_driver, socket, PathTo(remote).SharedSocket) { IsSideSocket = true });
     }
 
-    /// <summary>Closes a connection's dedicated socket, if it has one.</summary>
     public void CloseDedicated(int number)
     {
         if (_dedicated.Remove(number, out var entry))

@@ -15,7 +15,6 @@ internal sealed class OperationQueue<T>
 
     public void Remove(DriverOperation<T> operation) => _operations.Remove(operation);
 
-    /// <summary>Dequeues the oldest operation.</summary>
     public bool TryTake(out DriverOperation<T> operation)
     {
         if (_operations.First is not { } first)

@@ -60,7 +60,6 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         Log.Listening(_logger, string.Join(", ", LocalEndPoints), Convert.ToHexStringLower(PublicKey.Span));
     }
 
-    /// <summary>The event loop.</summary>
     public EndpointEventLoop EventLoop { get; }
 
     /// <summary>The connection drivers. Requires the driver lock.</summary>
@@ -126,14 +125,11 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         IPEndPoint remote, ReadOnlyMemory<byte> peerKey, string? serverName, IReadOnlyList<string> alpn, CancellationToken cancellationToken) =>
         Start(new ConnectOperation(this, remote, peerKey, serverName, alpn), cancellationToken);
 
-    /// <summary>See <see cref="QuicEndpoint.SetAcceptedAlpn"/>.</summary>
     public void SetAcceptedAlpn(IReadOnlyList<string> alpn) =>
         EventLoop.Run(static state => state.Core.AcceptedAlpn = state.Alpn, (Core: _core, Alpn: alpn));
 
-    /// <summary>See <see cref="QuicEndpoint.NotifyNetworkChanged"/>.</summary>
     public void NotifyNetworkChanged() => EventLoop.Run(static driver => driver.OnNetworkChanged(), this);
 
-    /// <summary>See <see cref="QuicEndpoint.SetDirectAddresses"/>.</summary>
     public void SetDirectAddresses(IReadOnlyList<IPEndPoint> addresses) => EventLoop.Run(
         static state => state.Driver._core.SetOwnAddresses(state.Driver.Now, state.Addresses), (Driver: this, Addresses: addresses));
 
@@ -148,7 +144,6 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         },
         (Driver: this, Remote: remote, Datagram: datagram));
 
-    /// <summary>See <see cref="QuicEndpoint.OpenSideSocket"/>.</summary>
     public void OpenSideSocket(IPEndPoint local, IPEndPoint remote) => EventLoop.Run(
         static state =>
         {
@@ -159,13 +154,11 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         },
         (Driver: this, Local: local, Remote: remote));
 
-    /// <summary>See <see cref="QuicEndpoint.CloseSideSockets"/>.</summary>
     public void CloseSideSockets() => EventLoop.Run(static sockets => sockets.Side.Close(static _ => true), _sockets);
 
     /// <summary>See <see cref="QuicEndpoint.DisposeAsync"/>.</summary>
     public ValueTask CloseAsync() => StartUntyped(new CloseOperation(this), CancellationToken.None);
 
-    /// <summary>See <see cref="QuicEndpoint.Abort"/>.</summary>
     public void Abort() => EventLoop.Run(
         static driver => driver.AbortWithError(new QuicException(QuicErrorKind.EndpointClosed, "The endpoint was aborted.")), this);
 
@@ -360,7 +353,7 @@ internal sealed class QuicEndpointDriver : IEventLoopSteps
         _isStopped = true;
         EventLoop.Dispose();
         _sockets.Close();
-        Connections.AbortAll(ClosedError!); // set before Finish is called
+        Connections.AbortAll(ClosedError!); // set before Stop is called
         foreach (var core in _core.Connections.ToArray())
             core.Abort(Now);
         _identity.Dispose();

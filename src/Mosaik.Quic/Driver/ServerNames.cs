@@ -10,7 +10,6 @@ internal static class ServerNames
     private const string Domain = ".iroh.invalid";
     private const int BitsPerDigit = 5;
 
-    /// <summary>Returns the server name for <paramref name="publicKey"/>.</summary>
     public static string Of(ReadOnlySpan<byte> publicKey)
     {
         Span<char> name = stackalloc char[((publicKey.Length * 8) + BitsPerDigit - 1) / BitsPerDigit];

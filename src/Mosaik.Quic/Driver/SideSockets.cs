@@ -22,7 +22,6 @@ internal sealed class SideSockets
     /// <summary>When <see cref="CloseIdle"/> is due; <see cref="TimeSpan.MaxValue"/> if never.</summary>
     public TimeSpan NextTimeout { get; private set; } = TimeSpan.MaxValue;
 
-    /// <summary>Returns the socket for an address, or null.</summary>
     public IDatagramSocket? For(IPEndPoint remote) => _byRemote.Count > 0 && _byRemote.TryGetValue(remote, out var entry) ? entry.Socket : null;
 
     public bool CanAdd(IPEndPoint remote) => _byRemote.Count < MaxCount || _byRemote.ContainsKey(remote);

@@ -56,7 +56,6 @@ internal sealed class StreamDriver
 
     private QuicConnectionCore Core => _connection.Core;
 
-    /// <summary>See <see cref="QuicStream.ReadAsync"/>.</summary>
     public ValueTask<int> ReadAsync(Memory<byte> destination, CancellationToken cancellationToken)
     {
         if (!CanRead)
@@ -111,7 +110,6 @@ internal sealed class StreamDriver
         return task;
     }
 
-    /// <summary>See <see cref="QuicStream.WriteAsync(ReadOnlyMemory{byte}, bool, CancellationToken)"/>.</summary>
     public ValueTask WriteAsync(ReadOnlyMemory<byte> data, bool complete, CancellationToken cancellationToken)
     {
         if (!CanWrite)
@@ -162,7 +160,6 @@ internal sealed class StreamDriver
         return task;
     }
 
-    /// <summary>See <see cref="QuicStream.CompleteWrites"/>.</summary>
     public void CompleteWrites()
     {
         RequireWritable();
@@ -171,7 +168,6 @@ internal sealed class StreamDriver
         _eventLoop.Run(static stream => stream.Core.Finish(stream.Id), this);
     }
 
-    /// <summary>See <see cref="QuicStream.Reset"/>.</summary>
     public void Reset(ulong code)
     {
         RequireWritable();
@@ -179,7 +175,6 @@ internal sealed class StreamDriver
         _eventLoop.Run(static state => state.Stream.AbortWrite(state.Code), (Stream: this, Code: code));
     }
 
-    /// <summary>See <see cref="QuicStream.StopSending"/>.</summary>
     public void StopSending(ulong code)
     {
         if (!CanRead)
@@ -188,7 +183,6 @@ internal sealed class StreamDriver
         _eventLoop.Run(static state => state.Stream.AbortRead(state.Code), (Stream: this, Code: code));
     }
 
-    /// <summary>See <see cref="QuicStream.WaitAllAcknowledgedAsync"/>.</summary>
     public ValueTask WaitAllAcknowledgedAsync(CancellationToken cancellationToken)
     {
         RequireWritable();
@@ -208,7 +202,6 @@ internal sealed class StreamDriver
             operation.Continue();
     }
 
-    /// <summary>Resumes a pending write.</summary>
     public void OnWritable()
     {
         if (_write is { IsWaiting: true } operation)

@@ -36,7 +36,6 @@ internal sealed record EndpointSettings
     /// <summary>The limit on received, unread bytes across all connections.</summary>
     public long ReceiveBudget { get; init; } = 256L * 1024 * 1024;
 
-    /// <summary>Creates the endpoint settings from <paramref name="options"/>.</summary>
     public static EndpointSettings From(
         QuicOptions options, Ed25519SigningKey identity, Action<string>? keyLog) => new()
         {

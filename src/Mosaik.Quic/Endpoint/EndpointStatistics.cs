@@ -17,9 +17,7 @@ internal sealed class EndpointStatistics
     /// <summary>Initial packets answered with a Retry packet.</summary>
     public ulong RetriesSent;
 
-    /// <summary>Stateless resets sent.</summary>
     public ulong ResetsSent;
 
-    /// <summary>Version Negotiation packets sent.</summary>
     public ulong VersionNegotiationsSent;
 }

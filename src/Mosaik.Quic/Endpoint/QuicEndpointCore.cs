@@ -59,10 +59,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     /// <inheritdoc/>
     public IReadOnlyList<IPEndPoint> OwnAddresses { get; private set; } = [];
 
-    /// <summary>Live connections.</summary>
     public int ConnectionCount => _connections.Count;
 
-    /// <summary>Incoming handshakes that are not complete.</summary>
     public int UnfinishedHandshakes { get; private set; }
 
     /// <summary>The number of established incoming connections that the application has not accepted yet.</summary>
@@ -289,8 +287,8 @@ internal sealed partial class QuicEndpointCore : IConnectionOwner
     }
 
     /// <summary>
-    /// Updates the total of unread bytes. While the total exceeds the endpoint's budget, connections that use more than an equal share are
-    /// frozen: they grant their peers no more flow control credit.
+    /// Updates the total of unread bytes. While the total exceeds the endpoint's budget, connections that use more than an equal share
+    /// withhold flow control credit from their peers.
     /// </summary>
     private void CountBufferedBytes(QuicConnectionCore connection)
     {

@@ -14,7 +14,6 @@ internal sealed class TimerHeap
     /// <summary>Connections with a deadline.</summary>
     public int Count => _count;
 
-    /// <summary>The earliest deadline, or null.</summary>
     public TimeSpan? Next => _count == 0 ? null : _heap[0].Bookkeeping.Deadline;
 
     /// <summary>The connection with the earliest deadline. The heap must not be empty.</summary>

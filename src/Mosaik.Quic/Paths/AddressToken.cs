@@ -15,7 +15,6 @@ internal static class AddressToken
 {
     public const int Length = ContentLength + MacLength;
 
-    /// <summary>How long a token is accepted.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromDays(1);
 
     private const int ContentLength = 8 + 1 + 8;

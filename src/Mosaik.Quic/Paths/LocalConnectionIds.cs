@@ -15,7 +15,6 @@ namespace Mosaik.Quic.Paths;
 /// </remarks>
 internal sealed class LocalConnectionIds
 {
-    /// <summary>The maximum number of active ids.</summary>
     public const int MaxActive = 5;
 
     private readonly Entry[] _active = new Entry[MaxActive];
@@ -42,7 +41,6 @@ internal sealed class LocalConnectionIds
     /// <summary>The number of ids that need to be issued.</summary>
     public int MissingCount => Math.Max(0, _target - _count);
 
-    /// <summary>Whether NEW_CONNECTION_ID frames are waiting to be sent.</summary>
     public bool HasPendingFrames => _pending > 0;
 
     public ConnectionId this[int index] => index < _count ? _active[index].Id : throw new ArgumentOutOfRangeException(nameof(index));
@@ -59,7 +57,6 @@ internal sealed class LocalConnectionIds
         return _nextSequence++;
     }
 
-    /// <summary>Whether the id is active.</summary>
     public bool Contains(in ConnectionId id)
     {
         for (var i = 0; i < _count; i++)

@@ -71,7 +71,6 @@ internal sealed class PathState
     /// <summary>Whether the allowance is less than a full datagram, which suspends the probe timer (RFC 9002 §6.2.2.1).</summary>
     public bool IsAmplificationLimited => SendAllowance < MaxDatagramSize;
 
-    /// <summary>Whether a PATH_CHALLENGE is waiting to be sent.</summary>
     public bool HasChallenge => _challengePending;
 
     /// <summary>When <see cref="OnTimeout"/> must be called, or null.</summary>

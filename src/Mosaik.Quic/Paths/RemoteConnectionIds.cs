@@ -49,7 +49,6 @@ internal sealed class RemoteConnectionIds
     /// <summary>The destination id of outgoing packets.</summary>
     public ConnectionId Current => _current.Id;
 
-    /// <summary>The sequence number of <see cref="Current"/>.</summary>
     public ulong CurrentSequence => _current.Sequence;
 
     /// <summary>The reset token that belongs to <see cref="Current"/>, or null if the peer gave none.</summary>
@@ -61,7 +60,6 @@ internal sealed class RemoteConnectionIds
     /// <summary>RETIRE_CONNECTION_ID frames that are queued or not acknowledged.</summary>
     public int RetirementCount => _retirementCount;
 
-    /// <summary>Whether RETIRE_CONNECTION_ID frames are waiting to be sent.</summary>
     public bool HasPendingFrames => _pending > 0;
 
     /// <summary>Replaces the handshake's id with the source id of a Retry or of the peer's first packet.</summary>
@@ -187,7 +185,6 @@ internal sealed class RemoteConnectionIds
         && datagram.Length >= StatelessResetToken.Length
         && token.FixedTimeEquals(datagram[^StatelessResetToken.Length..]);
 
-    /// <summary>Writes as many RETIRE_CONNECTION_ID frames as fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList sent)
     {
         for (var i = 0; i < _retirementCount && _pending > 0; i++)

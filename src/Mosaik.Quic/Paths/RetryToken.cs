@@ -35,10 +35,8 @@ internal enum RetryTokenStatus
 /// </remarks>
 internal static class RetryToken
 {
-    /// <summary>How long a token is accepted.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(15);
 
-    /// <summary>The maximum token length, in bytes.</summary>
     public const int MaxLength = HeaderLength + ConnectionId.MaxLength + (2 * MacLength);
 
     private const int HeaderLength = 8 + 1;

@@ -18,7 +18,6 @@ internal sealed class AckRanges
     private DuplicateWindow _window;
     private int _count;
 
-    /// <summary>The number of ranges.</summary>
     public int Count => _count;
 
     /// <summary>The largest number ever received, or null. Removing ranges does not change it.</summary>

@@ -15,7 +15,7 @@ internal struct DuplicateWindow
 
     private const int Words = Size / 64;
 
-    private Bits _bits;      // bit (n mod Size) says whether n was received, for n in (_next - Size, _next)
+    private Bits _bits;      // bit (n mod Size) is set if n was received, for n in [_end - Size, _end)
     private ulong _next;     // largest received + 1; 0 = none
 
     /// <summary>Whether the packet number was already received or is older than the window.</summary>

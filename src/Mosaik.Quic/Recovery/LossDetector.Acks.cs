@@ -163,8 +163,7 @@ internal sealed partial class LossDetector
         var lostLarge = false;
         var wasTesting = Congestion.Ecn.IsTesting;
 
-        // Check packets from oldest to newest; Sent.First is always the oldest outstanding packet. Stop at the first packet that is not
-        // lost, because newer packets cannot be lost either.
+        // Check packets from oldest to newest. Stop at the first packet that is not lost, because newer packets cannot be lost either.
         while (s.Sent.Count > 0 && s.Sent.First < largestAcknowledged)
         {
             var n = s.Sent.First;

@@ -48,7 +48,7 @@ internal sealed partial class LossDetector
     private TimeSpan _timerSetAt;
     private bool _timerIsStale;
 
-    /// <summary>Loss detection for a new connection.</summary>
+    /// <summary>Creates the loss detector for a new connection.</summary>
     /// <param name="isServer">Whether this side is the server.</param>
     /// <param name="rtt">Round-trip estimate of the path in use.</param>
     /// <param name="congestion">Congestion controller of the path in use.</param>
@@ -116,7 +116,6 @@ internal sealed partial class LossDetector
     /// </summary>
     public bool HasHandshakeKeys { get; set; }
 
-    /// <summary>The peer's max_ack_delay.</summary>
     public TimeSpan PeerMaxAckDelay { get; private set; } = DefaultMaxAckDelay;
 
     /// <summary>
@@ -132,7 +131,6 @@ internal sealed partial class LossDetector
     public bool HasAckElicitingInFlight =>
         _spaces[0].Sent.AckElicitingCount + _spaces[1].Sent.AckElicitingCount + _spaces[2].Sent.AckElicitingCount > 0;
 
-    /// <summary>Packets declared lost so far.</summary>
     public ulong LostPackets { get; private set; }
 
     public PacketSpace this[PacketSpaceId space] => _spaces[(int)space];

@@ -15,7 +15,6 @@ internal struct LossRun
     /// <summary>When the last ack-eliciting lost packet was sent.</summary>
     public TimeSpan End { get; private set; }
 
-    /// <summary>The time the run spans.</summary>
     public readonly TimeSpan Duration => _active ? End - Start : TimeSpan.Zero;
 
     /// <summary>Adds a lost ack-eliciting packet.</summary>

@@ -40,7 +40,6 @@ internal sealed class PacketNumberSkipper
         return packetNumber;
     }
 
-    /// <summary>Whether a range contains a skipped number.</summary>
     public bool ContainsSkipped(ulong smallest, ulong largest)
     {
         for (var i = _count - 1; i >= 0 && _skipped[i] >= smallest; i--)

@@ -23,7 +23,6 @@ internal sealed class RttEstimator
         Variation = Smoothed / 2;
     }
 
-    /// <summary>Whether a sample was taken.</summary>
     public bool HasSample { get; private set; }
 
     /// <summary>The last sample, or zero.</summary>
@@ -34,7 +33,6 @@ internal sealed class RttEstimator
     /// </summary>
     public TimeSpan Min { get; private set; }
 
-    /// <summary>The smoothed round-trip time.</summary>
     public TimeSpan Smoothed { get; private set; }
 
     /// <summary>The mean deviation.</summary>

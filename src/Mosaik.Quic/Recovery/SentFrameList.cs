@@ -20,13 +20,11 @@ internal struct SentFrameList
     private SentFrame[]? _overflow;   // when not null it holds all frames, the inline ones included
     private int _count;
 
-    /// <summary>The number of frames.</summary>
     public readonly int Count => _count;
 
     /// <summary>The frame at a position, in the order of writing.</summary>
     public readonly SentFrame this[int index] => AsSpan()[index];
 
-    /// <summary>Appends a frame.</summary>
     public void Add(in SentFrame frame)
     {
         if (_overflow is null && _count < InlineCapacity)

@@ -13,7 +13,6 @@ internal enum SentPacketState : byte
 
     Acknowledged,
 
-    /// <summary>Declared lost.</summary>
     Lost,
 }
 

@@ -26,7 +26,6 @@ internal sealed class SentPackets
     /// <summary>One more than the newest number recorded.</summary>
     public ulong End { get; private set; }
 
-    /// <summary>Outstanding packets.</summary>
     public int Count { get; private set; }
 
     public int Capacity => _ring.Length;
@@ -112,7 +111,6 @@ internal sealed class SentPackets
             SkipResolved();
     }
 
-    /// <summary>Releases everything.</summary>
     public void Clear()
     {
         for (var n = First; n < End; n++)

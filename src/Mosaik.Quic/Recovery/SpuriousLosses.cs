@@ -17,7 +17,6 @@ internal sealed class SpuriousLosses
     private int _added;
     private bool _hasOverflowed;
 
-    /// <summary>Records a lost packet.</summary>
     public void Add(ulong packetNumber)
     {
         if (_added < Capacity)

@@ -28,7 +28,6 @@ internal sealed class ByteQueue(BlockPool pool)
     /// <summary>The offset just past the last byte.</summary>
     public ulong End { get; private set; }
 
-    /// <summary>The number of bytes held.</summary>
     public int Length => (int)(End - Start);
 
     /// <summary>The memory held, unused parts of blocks included.</summary>

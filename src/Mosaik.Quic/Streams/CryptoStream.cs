@@ -34,7 +34,6 @@ internal sealed class CryptoStream : IDisposable
     /// <summary>True when there are bytes to send or to send again.</summary>
     public bool HasPendingFrames => _send.HasLost || _send.Unsent > 0;
 
-    /// <summary>True when everything written is acknowledged.</summary>
     public bool IsAllAcknowledged => _send.Unacknowledged == 0;
 
     /// <summary>The size of all buffers, in bytes.</summary>
@@ -43,7 +42,6 @@ internal sealed class CryptoStream : IDisposable
     /// <summary>Queues a copy of handshake bytes for sending.</summary>
     public void Write(ReadOnlySpan<byte> data) => _send.Write(data);
 
-    /// <summary>Handles a received CRYPTO frame.</summary>
     public QuicError? OnCrypto(ulong offset, ReadOnlySpan<byte> data)
     {
         // Compare by subtraction to avoid overflow.

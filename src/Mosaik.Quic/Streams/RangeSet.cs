@@ -6,7 +6,6 @@ namespace Mosaik.Quic.Streams;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ByteRange(ulong Start, ulong End)
 {
-    /// <summary>The number of bytes.</summary>
     public ulong Length => End - Start;
 }
 
@@ -19,7 +18,6 @@ internal sealed class RangeSet
     private ByteRange[] _ranges = [];
     private int _head;
 
-    /// <summary>The number of ranges.</summary>
     public int Count { get; private set; }
 
     /// <summary>Gets a range by index. Ranges are sorted by offset.</summary>
@@ -67,10 +65,8 @@ internal sealed class RangeSet
         }
     }
 
-    /// <summary>Removes the first range.</summary>
     public void RemoveFirst() => RemoveAt(0);
 
-    /// <summary>Removes everything.</summary>
     public void Clear()
     {
         _head = 0;

@@ -48,16 +48,13 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>The offset just past the last readable byte.</summary>
     public ulong ReadyEnd => _ready.End;
 
-    /// <summary>How many bytes can be read.</summary>
     public int Readable => _ready.Length;
 
     /// <summary>The first contiguous block of readable bytes.</summary>
     public ReadOnlySpan<byte> First => _ready.First;
 
-    /// <summary>The number of out-of-order ranges.</summary>
     public int Ranges { get; private set; }
 
-    /// <summary>The number of out-of-order bytes.</summary>
     public int OutOfOrderBytes => _fragmentPayload;
 
     /// <summary>The size of all buffers, in bytes.</summary>
@@ -91,7 +88,6 @@ internal sealed class Reassembler(BlockPool pool, ulong window = 0)
     /// <summary>Discards bytes that the caller has read through <see cref="First"/>.</summary>
     public void Advance(int count) => _ready.DropTo(_ready.Start + (ulong)Math.Min(count, Readable));
 
-    /// <summary>Drops everything.</summary>
     public void Clear()
     {
         _ready.Clear();

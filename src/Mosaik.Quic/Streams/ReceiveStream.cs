@@ -49,13 +49,11 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
     /// <summary>The limit last announced.</summary>
     public ulong Limit => _credit.Limit;
 
-    /// <summary>Bytes the application has read.</summary>
     public ulong BytesRead => _credit.Consumed;
 
     /// <summary>True when a MAX_STREAM_DATA frame is due.</summary>
     public bool IsUpdateDue => State == ReceiveState.Receive && !IsStopped && _credit.IsUpdateDue;
 
-    /// <summary>Whether the peer may still need flow control credit.</summary>
     public bool WantsCredit => State == ReceiveState.Receive && !IsStopped;
 
     /// <summary>Whether data or the end of the stream can be read.</summary>
@@ -163,7 +161,6 @@ internal sealed class ReceiveStream(ulong window, BlockPool pool)
         return growth;
     }
 
-    /// <summary>Announces a new limit and returns it.</summary>
     public ulong AnnounceLimit() => _credit.Announce();
 
     /// <summary>Discards all unread data and releases its buffers and connection credit.</summary>

@@ -23,13 +23,11 @@ internal sealed class SendBuffer(BlockPool pool)
     /// <summary>The offset just past the last byte sent, which equals the flow control credit used.</summary>
     public ulong SentEnd { get; private set; }
 
-    /// <summary>Bytes written that were never sent.</summary>
     public int Unsent => (int)(WrittenEnd - SentEnd);
 
     /// <summary>The buffered bytes, from the first unacknowledged byte onward.</summary>
     public int Unacknowledged => _bytes.Length;
 
-    /// <summary>True when bytes have to be sent again.</summary>
     public bool HasLost => _lost.Count > 0;
 
     /// <summary>The size of all buffers, in bytes.</summary>

@@ -53,10 +53,8 @@ internal sealed class SendStream(ulong limit, BlockPool pool)
     /// <summary>The peer's flow control limit.</summary>
     public ulong Limit => _credit.Limit;
 
-    /// <summary>Bytes written and never sent.</summary>
     public int Unsent => _buffer.Unsent;
 
-    /// <summary>The number of buffered bytes that have not been acknowledged.</summary>
     public int Unacknowledged => _buffer.Unacknowledged;
 
     /// <inheritdoc cref="SendBuffer.AcknowledgedEnd"/>

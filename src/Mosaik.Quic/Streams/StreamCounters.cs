@@ -14,7 +14,6 @@ internal sealed class LocalStreams
     /// <summary>Whether <see cref="TryOpen"/> has failed since the limit was last raised.</summary>
     public bool HasBlockedOpen { get; private set; }
 
-    /// <summary>Whether a STREAMS_BLOCKED frame is waiting to be sent.</summary>
     public bool BlockedPending { get; set; }
 
     /// <summary>Allocates the next index. At the limit, returns false and queues STREAMS_BLOCKED once.</summary>

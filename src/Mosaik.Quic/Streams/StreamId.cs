@@ -9,7 +9,6 @@ internal readonly record struct StreamId(ulong Value)
     public static StreamId Create(ulong index, bool serverInitiated, bool bidirectional) =>
         new((index << 2) | (bidirectional ? 0UL : 2UL) | (serverInitiated ? 1UL : 0UL));
 
-    /// <summary>True when both sides may send.</summary>
     public bool IsBidirectional => (Value & 2) == 0;
 
     public bool IsServerInitiated => (Value & 1) != 0;
@@ -17,7 +16,6 @@ internal readonly record struct StreamId(ulong Value)
     /// <summary>The stream's index among the streams of its type.</summary>
     public ulong Index => Value >> 2;
 
-    /// <summary>Converts to the wire value.</summary>
     public static implicit operator ulong(StreamId id) => id.Value;
 
     /// <inheritdoc/>

@@ -3,7 +3,6 @@ namespace Mosaik.Quic.Streams;
 /// <content>Handlers for received stream and flow control frames.</content>
 internal sealed partial class StreamSet
 {
-    /// <summary>Handles a STREAM frame.</summary>
     public QuicError? OnStream(ulong id, ulong offset, ReadOnlySpan<byte> data, bool fin)
     {
         if (FindForFrame(id, isForReceivingHalf: true, out var stream) is { } error)

@@ -34,7 +34,7 @@ internal sealed partial class StreamSet : IDisposable
     private readonly ulong _largestConnectionWindow;
     private readonly Dictionary<ulong, StreamState> _streams = [];
     private readonly Queue<StreamEvent> _events = new();
-    private readonly LocalStreams[] _localStreams = [new(), new()];   // by KindIndex
+    private readonly LocalStreams[] _localStreams = [new(), new()];   // indexed by GetTypeIndex
     private readonly RemoteStreams[] _remoteStreams;
     private TransportParameters? _peer;
     private SendCredit _sendCredit;

@@ -36,7 +36,6 @@ internal sealed class StreamState
     /// <summary>The receiving half; null for an outgoing unidirectional stream.</summary>
     public ReceiveStream? Receive { get; }
 
-    /// <summary>Control frames to send.</summary>
     public StreamControl Control { get; set; }
 
     /// <summary>The node in the list of streams with pending control frames.</summary>
@@ -51,6 +50,5 @@ internal sealed class StreamState
     /// <summary>The node in the list of writers that wait for connection buffer space.</summary>
     public LinkedListNode<StreamState> MemoryNode { get; }
 
-    /// <summary>True when both halves are done.</summary>
     public bool IsTerminal => Send is not { IsTerminal: false } && Receive is not { IsTerminal: false };
 }

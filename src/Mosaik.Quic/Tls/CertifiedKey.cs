@@ -21,7 +21,6 @@ internal sealed class CertifiedKey
     /// <summary>The supported signature schemes: ECDSA on P-256 and P-384, and RSA-PSS with SHA-256.</summary>
     public static ReadOnlySpan<ushort> Schemes => [P256, P384, RsaPss];
 
-    /// <summary>This key's signature scheme.</summary>
     public ushort Scheme { get; }
 
     /// <summary>The DER certificate chain, leaf first.</summary>

@@ -59,7 +59,6 @@ internal ref struct ClientHello
         return reader.TryReadVector16(out numbers) && reader.IsEmpty && numbers.Length >= 2 && numbers.Length % 2 == 0;
     }
 
-    /// <summary>Whether a list of 16-bit values contains <paramref name="wanted"/>.</summary>
     internal static bool Contains(ReadOnlySpan<byte> numbers, ushort wanted)
     {
         for (var i = 0; i < numbers.Length; i += 2)

@@ -60,7 +60,6 @@ internal static class TlsConstants
     /// <summary>Certificate type RawPublicKey (RFC 7250).</summary>
     internal const byte RawPublicKeyType = 2;
 
-    /// <summary>Length of the random field.</summary>
     internal const int RandomLength = 32;
 
     /// <summary>The size of a handshake message's type and length fields.</summary>

@@ -5,7 +5,6 @@ namespace Mosaik.Quic.Tls;
 /// <summary>Encodes and decodes the SubjectPublicKeyInfo of an Ed25519 key: a fixed 12-byte prefix followed by the 32-byte key.</summary>
 internal static class RawPublicKey
 {
-    /// <summary>Length of the structure.</summary>
     internal const int Length = 44;
 
     // SEQUENCE { SEQUENCE { OID 1.3.101.112 }, BIT STRING of 32 bytes without unused bits }

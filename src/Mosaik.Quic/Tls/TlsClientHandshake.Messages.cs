@@ -47,7 +47,7 @@ internal sealed partial class TlsClientHandshake
             return Fail(TlsAlert.IllegalParameter, "an unusable key share");
         exchange.Dispose();
         _exchange = null;
-        // Set by TryEnterHandshake.
+        // Set by TryDeriveHandshakeSecrets.
         InstallReadKeys(EncryptionLevel.Handshake, Schedule!.ServerHandshakeTraffic);
         InstallWriteKeys(EncryptionLevel.Handshake, Schedule.ClientHandshakeTraffic);
         ReadLevel = EncryptionLevel.Handshake;

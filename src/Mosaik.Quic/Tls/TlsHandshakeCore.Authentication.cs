@@ -73,7 +73,6 @@ internal abstract partial class TlsHandshakeCore
         WriteFinished(writer, trafficSecret);
     }
 
-    /// <summary>Builds the signature input for the current transcript.</summary>
     private ReadOnlySpan<byte> CurrentSignatureInput(bool byServer, Span<byte> destination) =>
         destination[..BuildSignatureInput(byServer, Transcript.Current(stackalloc byte[TlsKeySchedule.MaxHashLength]), destination).Length];
 

@@ -143,7 +143,6 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         DisposeRole();
     }
 
-    /// <summary>Disposes client- or server-specific state.</summary>
     private protected abstract void DisposeRole();
 
     /// <summary>
@@ -192,7 +191,6 @@ internal abstract partial class TlsHandshakeCore : IDisposable
         _events.Enqueue(new TlsEvent(TlsEventKind.HandshakeComplete, EncryptionLevel.OneRtt, default, Keys: null));
     }
 
-    /// <summary>Generates an ephemeral key for a key exchange group.</summary>
     private protected KeyExchange CreateExchange(NamedGroup group) =>
         group == NamedGroup.X25519 && !_settings.FixedX25519PrivateKey.IsEmpty
             ? X25519Exchange.FromPrivateKey(_settings.FixedX25519PrivateKey.Span)

@@ -7,7 +7,6 @@ internal ref struct TlsReader(ReadOnlySpan<byte> data)
 {
     private ReadOnlySpan<byte> _rest = data;
 
-    /// <summary>Whether every byte was read.</summary>
     internal readonly bool IsEmpty => _rest.IsEmpty;
 
     internal bool TryReadByte(out byte value)

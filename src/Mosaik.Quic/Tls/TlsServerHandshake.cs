@@ -110,7 +110,7 @@ internal sealed partial class TlsServerHandshake : TlsHandshakeCore
         Transcript.Append(hello.Memory.Span);
         if (!TryEnterHandshake(exchange, share))
             return Fail(TlsAlert.IllegalParameter, "an unusable key share");
-        // Set by TryEnterHandshake.
+        // Set by TryDeriveHandshakeSecrets.
         var schedule = Schedule!;
         SendCrypto(EncryptionLevel.Initial, hello.Memory);
         InstallWriteKeys(EncryptionLevel.Handshake, schedule.ServerHandshakeTraffic);

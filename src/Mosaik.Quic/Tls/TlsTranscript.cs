@@ -12,10 +12,8 @@ internal sealed class TlsTranscript : IDisposable
     private IncrementalHash? _hash;
     private ReadOnlyMemory<byte> _bufferedHello;
 
-    /// <summary>Whether the hash algorithm has been selected.</summary>
     internal bool IsSelected => _hash is not null;
 
-    /// <summary>Length of the hash.</summary>
     internal int HashLength => Selected.HashLengthInBytes;
 
     private IncrementalHash Selected =>

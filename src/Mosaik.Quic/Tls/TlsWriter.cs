@@ -11,7 +11,6 @@ internal sealed class TlsWriter(int capacity)
     private byte[] _buffer = new byte[capacity];
     private int _length;
 
-    /// <summary>How many bytes were written.</summary>
     internal int Length => _length;
 
     /// <summary>The written bytes. Do not use the writer after passing this memory to other code.</summary>
@@ -44,14 +43,12 @@ internal sealed class TlsWriter(int capacity)
         return new Mark(_length, lengthBytes);
     }
 
-    /// <summary>Begins a handshake message.</summary>
     internal Mark BeginMessage(HandshakeType type)
     {
         Byte((byte)type);
         return Begin(3);
     }
 
-    /// <summary>Begins an extension.</summary>
     internal Mark BeginExtension(ushort type)
     {
         UInt16(type);

@@ -11,7 +11,7 @@ namespace Mosaik.Quic.Turns;
 /// </remarks>
 internal static class ArrivalPolicy
 {
-    /// <summary>The maximum number of datagrams received before responding.</summary>
+    /// <summary>The maximum number of datagrams received before responses are sent.</summary>
     private const int DrainDatagrams = 160;
 
     /// <summary>The maximum time spent receiving before responding.</summary>

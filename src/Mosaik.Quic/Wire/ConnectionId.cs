@@ -46,13 +46,11 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
         _length = LocalLength;
     }
 
-    /// <summary>The id of length zero.</summary>
     public static ConnectionId Empty => default;
 
     /// <summary>The number of bytes, 0 to 20.</summary>
     public int Length => _length;
 
-    /// <summary>True for the id of length zero.</summary>
     public bool IsEmpty => _length == 0;
 
     /// <summary>The first eight bytes as a big-endian integer. Locally issued ids are eight bytes long, so this is their entire value.</summary>
@@ -100,6 +98,5 @@ internal readonly record struct ConnectionId : IEquatable<ConnectionId>
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(_first, _second, _third, _length);
 
-    /// <summary>Lower-case hexadecimal.</summary>
     public override string ToString() => Convert.ToHexStringLower(ToArray());
 }

@@ -37,7 +37,6 @@ internal ref struct FrameReader
     /// <summary>The parse error, or null.</summary>
     public QuicError? Error { get; private set; }
 
-    /// <summary>The reason that goes with <see cref="Error"/>.</summary>
     public string? Reason { get; private set; }
 
     /// <summary>The wire type of the most recent frame, even if that frame was invalid. Reported in CONNECTION_CLOSE.</summary>

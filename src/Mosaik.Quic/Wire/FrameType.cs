@@ -49,7 +49,6 @@ internal enum FrameType : byte
 /// <summary>Frame properties from Table 3 of RFC 9000 §12.4, such as the packet types that may carry each frame.</summary>
 internal static class FrameTypes
 {
-    /// <summary>Whether a type is known.</summary>
     public static bool IsKnown(ulong type) => type <= (ulong)FrameType.HandshakeDone || (type & ~1ul) == (ulong)FrameType.Datagram;
 
     private const byte Initial = 1 << (int)PacketType.Initial;

@@ -12,23 +12,18 @@ internal ref struct FrameWriter
     private readonly Span<byte> _destination;
     private int _position;
 
-    /// <summary>Writes from the start of <paramref name="destination"/>.</summary>
     public FrameWriter(Span<byte> destination) => _destination = destination;
 
-    /// <summary>The bytes written.</summary>
     public readonly int Written => _position;
 
-    /// <summary>The free bytes.</summary>
     public readonly int Remaining => _destination.Length - _position;
 
     public readonly ReadOnlySpan<byte> WrittenSpan => _destination[.._position];
 
-    /// <summary>The bytes a STREAM frame takes before its data.</summary>
     public static int StreamHeaderLength(ulong streamId, ulong offset, int length, bool withLength) =>
         1 + VarInt.Length(streamId) + (offset == 0 ? 0 : VarInt.Length(offset))
         + (withLength ? VarInt.Length((ulong)length) : 0);
 
-    /// <summary>The bytes a CRYPTO frame takes before its data.</summary>
     public static int CryptoHeaderLength(ulong offset, int length) =>
         1 + VarInt.Length(offset) + VarInt.Length((ulong)length);
 
@@ -197,7 +192,6 @@ internal ref struct FrameWriter
         return true;
     }
 
-    /// <summary>Bytes of a DATAGRAM frame before its data.</summary>
     public static int DatagramHeaderLength(int length) => 1 + VarInt.Length((ulong)length);
 
     public bool TryWriteDatagram(scoped ReadOnlySpan<byte> data)

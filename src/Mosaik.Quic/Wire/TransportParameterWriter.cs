@@ -5,10 +5,8 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
 {
     private readonly Span<byte> _destination = destination;
 
-    /// <summary>The bytes written.</summary>
     public int Written { get; private set; }
 
-    /// <summary>Writes a varint parameter.</summary>
     public void WriteNumber(ulong id, ulong value)
     {
         Put(id);
@@ -16,7 +14,6 @@ internal ref struct TransportParameterWriter(Span<byte> destination)
         Put(value);
     }
 
-    /// <summary>Writes a connection id parameter.</summary>
     public void WriteId(ulong id, in ConnectionId value)
     {
         Put(id);

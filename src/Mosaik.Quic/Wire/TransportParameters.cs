@@ -26,13 +26,11 @@ internal enum AddressDiscoveryRole
 /// </remarks>
 internal sealed record TransportParameters
 {
-    /// <summary>The smallest max_udp_payload_size that is legal.</summary>
     public const ulong SmallestMaxUdpPayloadSize = 1200;
 
     /// <summary>The default of max_udp_payload_size, the most a UDP datagram can hold.</summary>
     public const ulong DefaultMaxUdpPayloadSize = 65527;
 
-    /// <summary>The length of a stateless reset token.</summary>
     public const int ResetTokenLength = 16;
 
     internal const ulong DefaultAckDelayExponent = 3;

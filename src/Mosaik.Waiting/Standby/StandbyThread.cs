@@ -32,10 +32,8 @@ internal static class StandbyThread
     [ThreadStatic]
     private static bool IsStandby;
 
-    /// <summary>Whether the calling thread is a standby thread.</summary>
     public static bool IsCurrent => IsStandby;
 
-    /// <summary>Whether work is queued.</summary>
     public static bool HasWork
     {
         get

@@ -44,7 +44,6 @@ internal static class TimerThread
         }
     }
 
-    /// <summary>Removes an entry if it is scheduled.</summary>
     public static void Cancel(Entry entry)
     {
         lock (Heap)
@@ -74,7 +73,7 @@ internal static class TimerThread
             for (var now = Now; Heap.Count == 0 || Heap[0].Due > now; now = Now)
             {
                 // Keep the planned wake-up time even if its entry was cancelled. Schedule wakes this thread only for an earlier due time,
-                // so timeouts that are repeatedly set and cancelled do not each cause a wake-up.
+                // so repeatedly setting and cancelling timeouts causes no extra wake-ups.
                 var next = Heap.Count > 0 && Heap[0].Due - now < MaxSleep ? Heap[0].Due : now + MaxSleep;
                 NextWakeUp = NextWakeUp > now && NextWakeUp < next ? NextWakeUp : next;
                 Monitor.Wait(Heap, (int)Math.Ceiling((NextWakeUp - now).TotalMilliseconds));

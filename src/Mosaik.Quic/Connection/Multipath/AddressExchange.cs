@@ -35,7 +35,6 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
     /// <summary>On a client, the addresses that the server has advertised.</summary>
     public IEnumerable<IPEndPoint> PeerAddresses => _peerAddresses.Select(static entry => entry.Address);
 
-    /// <summary>Whether frames are waiting to be sent.</summary>
     public bool HasPendingFrames => _advertised.Exists(static item => item.MustSend);
 
     private int Limit => Math.Min(peerLimit, isClient && peerLimit <= OldIrohLimit ? OldIrohMaxProbes : MaxAdvertised);
@@ -74,7 +73,6 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         return TryStore(number, address);
     }
 
-    /// <summary>Handles REMOVE_ADDRESS.</summary>
     public void OnRemoved(ulong number) => _peerAddresses.RemoveAll(entry => entry.Number == number);
 
     /// <summary>Handles REACH_OUT. Returns true if the address should be probed; duplicates and old rounds are ignored.</summary>
@@ -88,7 +86,6 @@ internal sealed class AddressExchange(bool isClient, int peerLimit)
         return round == _round && !_peerAddresses.Contains((round, address)) && TryStore(round, address);
     }
 
-    /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         foreach (var item in _advertised)

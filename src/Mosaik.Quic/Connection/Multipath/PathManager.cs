@@ -62,7 +62,6 @@ internal sealed class PathManager(
         }
     }
 
-    /// <summary>The number of open paths.</summary>
     public int OpenCount
     {
         get
@@ -144,7 +143,6 @@ internal sealed class PathManager(
     public ulong? GetReverseChallenge(TimeSpan now, in PathAddress to) =>
         isClient && !isRelayed(to.Remote) && !HasHealthy(direct: true) ? search.Probes.GetReverseChallenge(now, to) : null;
 
-    /// <summary>Dequeues the next probe that is due.</summary>
     public bool TryTakeProbe(TimeSpan now, out PathAddress to, out ulong data) => search.Probes.TryTake(now, out to, out data);
 
     /// <summary>Replaces the local addresses. If any was removed, all direct paths become suspect and are probed.</summary>
@@ -193,7 +191,6 @@ internal sealed class PathManager(
         return chosen;
     }
 
-    /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         search.Addresses.WriteFrames(ref writer, ref frames);

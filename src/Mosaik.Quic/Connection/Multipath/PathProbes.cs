@@ -12,7 +12,6 @@ namespace Mosaik.Quic.Connection.Multipath;
 /// </remarks>
 internal sealed class PathProbes(RandomSource random)
 {
-    /// <summary>Challenges per address.</summary>
     public const int MaxAttempts = 9;
 
     /// <summary>The maximum number of addresses probed concurrently.</summary>
@@ -53,7 +52,6 @@ internal sealed class PathProbes(RandomSource random)
         return probe.Data;
     }
 
-    /// <summary>Dequeues the next challenge that is due.</summary>
     public bool TryTake(TimeSpan now, out PathAddress to, out ulong data)
     {
         for (var i = 0; i < _probes.Count; i++)

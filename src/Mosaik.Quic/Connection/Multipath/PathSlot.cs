@@ -20,7 +20,6 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
     private bool _mustSendAbandon;
     private bool _isAbandonAcknowledged;
 
-    /// <summary>The path id.</summary>
     public uint Id => id;
 
     /// <summary>The path's connection ids, which are exchanged before the path is needed.</summary>
@@ -83,7 +82,6 @@ internal sealed class PathSlot(uint id, ConnectionIds ids)
         ids.UnregisterPeerToken();
     }
 
-    /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         if (_abandonCode is { } code)

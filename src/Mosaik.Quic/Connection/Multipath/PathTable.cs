@@ -37,7 +37,6 @@ internal sealed class PathTable
     /// <summary>The slots, in ascending order of path id.</summary>
     public ReadOnlySpan<PathSlot> Slots => CollectionsMarshal.AsSpan(_slots);
 
-    /// <summary>Whether frames are waiting to be sent.</summary>
     public bool HasPendingFrames => _mustSendMax || _slots.Exists(static slot => slot.HasPendingFrames);
 
     /// <summary>The lowest unused path id for which both sides have issued connection ids, if any.</summary>
@@ -94,7 +93,6 @@ internal sealed class PathTable
         }
     }
 
-    /// <summary>Writes the pending frames that fit.</summary>
     public void WriteFrames(ref FrameWriter writer, ref SentFrameList frames)
     {
         if (_mustSendMax)

@@ -6,7 +6,6 @@ internal ref struct DatagramInfo
     /// <summary>The length of each datagram if the OS coalesced several datagrams; 0 for a single datagram.</summary>
     public int SegmentSize;
 
-    /// <summary>The ECN bits.</summary>
     public Ecn Ecn;
 
     /// <summary>The local address, 4 or 16 bytes; empty if the OS did not report it.</summary>

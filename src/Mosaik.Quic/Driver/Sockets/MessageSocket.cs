@@ -20,7 +20,6 @@ internal abstract unsafe class MessageSocket(Socket socket, SocketAddressLayout 
     private IPAddress? _source;
     private Ecn _ecn;
 
-    /// <summary>The length of <see cref="Name"/>.</summary>
     protected int NameLength { get; private set; }
 
     /// <summary>The total length of the control messages that are sent with each datagram; 0 if there are none.</summary>

@@ -49,7 +49,6 @@ internal sealed class ReceiveSupervisor : IDisposable
 
     private TimeSpan Elapsed => Clock.GetElapsedTime(_epoch);
 
-    /// <summary>Starts the first thread.</summary>
     public void Start()
     {
         lock (_lock)
@@ -157,8 +156,8 @@ internal sealed class ReceiveSupervisor : IDisposable
                 Volatile.Write(ref _isWatching, false);
                 Interlocked.MemoryBarrier();
 
-                // Run increments _runs before it sets _state. Check both, because a continuation that was already counted may have just
-                // started without waking the watchdog.
+                // RunInline increments _runCount before it sets _state. Check both, because a continuation that was already counted may
+                // have just started without waking the watchdog.
                 if (!_isClosed && Volatile.Read(ref _runs) == runsAtLastCheck && !IsRunning(Volatile.Read(ref _state)))
                     Monitor.Wait(_lock);
                 runsAtLastCheck = Volatile.Read(ref _runs); // waking up counts as the first check

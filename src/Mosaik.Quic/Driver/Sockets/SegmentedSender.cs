@@ -10,10 +10,8 @@ namespace Mosaik.Quic.Driver.Sockets;
 /// </remarks>
 internal abstract class SegmentedSender
 {
-    /// <summary>The maximum number of datagrams per system call.</summary>
     public const int SegmentLimit = 32;
 
-    /// <summary>The maximum number of bytes per system call.</summary>
     public const int ByteLimit = 60_000;
 
     /// <summary>
@@ -62,7 +60,6 @@ internal abstract class SegmentedSender
     /// <summary>Sets the socket's segment size. Returns false if the OS rejects the size.</summary>
     protected abstract bool SetSegmentSize(int size);
 
-    /// <summary>Called when <paramref name="error"/> has disabled segmentation.</summary>
     protected abstract void OnSegmentationDisabled(SocketError error);
 
     private DatagramSendResult SendPart(ReadOnlySpan<byte> part, int segmentSize, out int sent)

@@ -14,7 +14,6 @@ internal abstract class SystemSocket(Socket socket) : IDisposable
 
     private readonly byte[] _option = new byte[sizeof(int)];
 
-    /// <summary>The underlying .NET socket.</summary>
     public Socket Socket { get; } = socket;
 
     /// <summary>Whether the socket supports segmentation offload.</summary>

@@ -9,13 +9,11 @@ internal static class AppleMessages
     private const int PacketInfoLength = 12;
     private const int Ipv6PacketInfoLength = 20;
 
-    /// <summary>The layout of control messages.</summary>
     public static readonly ControlLayout Layout = new(HeaderLength: 12, Alignment: 4);
 
     /// <summary>The layout of socket addresses, which start with a length byte and an address family byte.</summary>
     public static readonly SocketAddressLayout Addresses = new(Ipv4Head: 0x0210, Ipv6Head: 0x1e1c, FamilyMask: 0xff00);
 
-    /// <summary>Reads the control messages of a datagram.</summary>
     public static DatagramInfo Read(ReadOnlySpan<byte> control)
     {
         var result = default(DatagramInfo);

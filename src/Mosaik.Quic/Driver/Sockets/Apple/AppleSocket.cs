@@ -102,7 +102,6 @@ internal unsafe class AppleSocket : MessageSocket
     protected virtual int SendMessage(AppleCalls.Message* message) =>
         AppleCalls.SendMessage(Socket.SafeHandle, message, 0) < 0 ? Marshal.GetLastPInvokeError() : 0;
 
-    /// <summary>Receives one datagram if there is one.</summary>
     private bool TryReceive(ReceivedDatagrams datagrams)
     {
         var name = stackalloc byte[SocketAddressLayout.MaxLength];

@@ -11,10 +11,8 @@ internal static class LinuxMessages
     private const int PacketInfoLength = 12;
     private const int Ipv6PacketInfoLength = 20;
 
-    /// <summary>The layout of control messages.</summary>
     public static readonly ControlLayout Layout = new(HeaderLength: 16, Alignment: 8);
 
-    /// <summary>The layout of addresses.</summary>
     public static readonly SocketAddressLayout Addresses = new(Ipv4Head: 2, Ipv6Head: 10);
 
     /// <summary>Reads the control messages of a datagram or of a coalesced (GRO) batch.</summary>

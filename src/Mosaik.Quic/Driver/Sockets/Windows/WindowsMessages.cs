@@ -10,13 +10,10 @@ internal static class WindowsMessages
     private const int PacketInfoLength = 8;
     private const int Ipv6PacketInfoLength = 20;
 
-    /// <summary>The layout of control messages.</summary>
     public static readonly ControlLayout Layout = new(HeaderLength: 16, Alignment: 8);
 
-    /// <summary>The layout of addresses.</summary>
     public static readonly SocketAddressLayout Addresses = new(Ipv4Head: 2, Ipv6Head: 23);
 
-    /// <summary>Reads the control messages of a datagram.</summary>
     public static DatagramInfo Read(ReadOnlySpan<byte> control)
     {
         var result = default(DatagramInfo);
