@@ -76,7 +76,6 @@ public sealed partial class NetworkCollections
         }
     }
 
-    /// <summary>Releases one handle, and closes the cache on this node if no handles remain.</summary>
     internal ValueTask ReleaseAsync(CacheDriver driver)
     {
         lock (_lock)

@@ -32,7 +32,6 @@ public sealed class CollectionMigration
     /// <summary>Gets the id of the collection that the items come from.</summary>
     public StoreId Source { get; }
 
-    /// <summary>The type of the items that <see cref="Convert"/> returns.</summary>
     internal Type ItemType { get; }
 
     /// <summary>
@@ -100,7 +99,6 @@ public sealed class CollectionMigration
         return Create(source, reader => convert(reader).Select(static item => (item, default(DateTimeOffset?))), configure);
     }
 
-    /// <summary>Creates a declaration whose items may have expiration times.</summary>
     internal static CollectionMigration Create<TWriter, TReader, TItem>(
         CollectionDefinition<TWriter, TReader> source,
         Func<TReader, IEnumerable<(TItem, DateTimeOffset?)>> convert,

@@ -8,7 +8,6 @@ namespace Mosaik.Collections;
 /// <content>Compare-exchange, which maps, registers and priority queues share.</content>
 public abstract partial class CollectionReader
 {
-    /// <summary>Returns whether a conditional write took effect.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private protected static async ValueTask<bool> OutcomeOf(ValueTask<ReplyAt<bool>> exchange) => await exchange.ConfigureAwait(false);
 

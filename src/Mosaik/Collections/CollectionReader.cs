@@ -146,7 +146,6 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(Encode(encode, arguments), arguments, cancellationToken);
 
-    /// <summary>Submits a write that contains values.</summary>
     private protected ValueTask<Revision> SubmitAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, TArguments arguments, CancellationToken cancellationToken) =>
         ExecuteAsync(Encode(encode, values, arguments), arguments, cancellationToken);
@@ -156,7 +155,6 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         Func<TArguments, byte[]> encode, TArguments arguments, CancellationToken cancellationToken, Func<ReadOnlyMemory<byte>[]>? rebuild = null) =>
         OutcomeOf(ExecuteWithReplyAsync(Encode(encode, arguments), arguments, cancellationToken, rebuild));
 
-    /// <summary>Submits a conditional write that contains values.</summary>
     private protected ValueTask<bool> SubmitConditionalAsync<TArguments, TValue>(
         Func<TArguments, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, TArguments arguments, CancellationToken cancellationToken) =>
         OutcomeOf(ExecuteWithReplyAsync(Encode(encode, values, arguments), arguments, cancellationToken));
@@ -170,7 +168,6 @@ public abstract partial class CollectionReader : IAsyncDisposable, IDisposable
         return list.Count == 0 ? new ValueTask<Revision>(Revision) : ExecuteAsync(Encode(encode, list), list, cancellationToken, list.Count);
     }
 
-    /// <summary>Submits a batch that contains values.</summary>
     private protected ValueTask<Revision> SubmitManyAsync<T, TValue>(
         Func<IReadOnlyList<T>, ValueCodec<TValue>, byte[]> encode, ValueCodec<TValue> values, IEnumerable<T> items, CancellationToken cancellationToken) =>
         SubmitManyAsync(list => encode(list, values), items, cancellationToken);

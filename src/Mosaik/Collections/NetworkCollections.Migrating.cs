@@ -37,7 +37,7 @@ public sealed partial class NetworkCollections
                 $"has the collection {store:N} itself as its source, because the names, wire names and formats are equal. Give the new collection a new name");
             var name = StoreId.From($"{store.Name ?? $"{store:S}"}.migration-{Convert.ToHexStringLower(((UniqueId)baseId).Derive((UniqueId)sourceId).AsSpan()[..4])}");
 
-            // A backup of the target does not include the record, so a restore has to bootstrap it.
+            // A backup of the target does not include the progress register, so a restore has to bootstrap the register.
             var recordOptions = new CollectionOptions(options)
             {
                 Format = DatumFormat.Postcard,

@@ -9,8 +9,8 @@ namespace Mosaik.Collections;
 public sealed partial class Table<TKey, TValue>
 {
     /// <summary>
-    /// Returns a function with which the first transaction in a queue runs a waiting transaction, in the execution context of the waiting
-    /// caller. The function returns null if the transaction exceeds a limit or was canceled.
+    /// Wraps a waiting transaction so that the head of its queue can run it, in the waiting caller's execution context. The wrapper returns
+    /// null if the transaction exceeds a limit or was canceled.
     /// </summary>
     private Func<TableState, Proposal?> CreateChainedAttempt(Action<TableTransaction<TKey, TValue>> function, CancellationToken cancellationToken)
     {
@@ -25,7 +25,7 @@ public sealed partial class Table<TKey, TValue>
             }
             catch (TableLimitException)
             {
-                // The transaction runs again in its own turn, and its own caller then gets the exception.
+                // The transaction runs again when it reaches the head of the queue, and its caller then gets the exception.
             }
 
             return cancellationToken.IsCancellationRequested ? null : proposal;

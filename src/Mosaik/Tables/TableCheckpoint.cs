@@ -11,14 +11,14 @@ namespace Mosaik.Collections;
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct TableCheckpoint
 {
-    // An extended checkpoint packs ScanStart and Remaining into the high bits of the two revisions (docs/protocol/tables.md#change-feed).
-    // Older Mosaik versions do not understand those bits, and reset the feed.
+    // An extended checkpoint packs ScanStart and RemainingCount into the high bits of the two revisions
+    // (docs/protocol/tables.md#change-feed). Older Mosaik versions do not understand those bits, and reset the feed.
     private const int RevisionBits = 44, RemainingBits = 14, LowLagBits = 19;
     private const ulong Extended = 1UL << 63, MaxRevision = (1UL << RevisionBits) - 1, MaxRemaining = (1 << RemainingBits) - 1;
     private const ulong LowLag = (1 << LowLagBits) - 1, NoScan = (1 << 24) - 1;
 
-    // The revisions of a restored table need 53 bits. A wide checkpoint therefore keeps only the time of the epoch id, and spreads ScanStart
-    // and Remaining over the high bits of all three numbers.
+    // The revisions of a restored table need 53 bits. A wide checkpoint therefore keeps only the timestamp bits of the epoch id, and
+    // spreads ScanStart and RemainingCount over the high bits of all three numbers.
     private const int WideRevisionBits = 53, SpareBits = 9, EpochTimeBits = 44;
     private const ulong Wide = 1UL << 62, MaxWideRevision = (1UL << WideRevisionBits) - 1, Spare = (1 << SpareBits) - 1, EpochTime = (1UL << EpochTimeBits) - 1;
 

@@ -18,7 +18,7 @@ public sealed class TableRow<TKey, TValue>
     // values, so a scan would mark every row as frequently used.
     private object? _key, _value;
 
-    // If isPrivate is true, the row decodes its own copy instead of using the node's shared cache, so the caller may modify the value.
+    // A row that bypasses the node's shared cache decodes its own copy, so the caller may modify the value.
     internal TableRow(TableItem item, ValueCodec<TValue> values, bool isPrivate)
     {
         (Item, _values, _isPrivate) = (item, values, isPrivate);

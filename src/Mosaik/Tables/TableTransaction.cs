@@ -25,7 +25,7 @@ public sealed class TableTransaction<TKey, TValue>
     // The row that the transaction sees for each key that it has read or written.
     private readonly Dictionary<byte[], TableItem?> _rowsByKey = new(KeyBytes.Comparer);
 
-    // A copy-on-write view of the table that includes the transaction's first _overlaid writes. It is created only for range reads.
+    // A copy-on-write view of the table with the transaction's writes applied. Only range reads create and update it.
     private RowIndex? _overlay;
     private int _overlaid;
     private long _rowsRead, _bytes;

@@ -191,8 +191,8 @@ internal sealed partial class CacheDriver
     }
 
     /// <summary>
-    /// Completes finished calls and wakes the send loop. Call it under the lock after each call into <see cref="CacheCore"/>. The callers'
-    /// continuations are queued to the scheduler, so they do not run under the lock.
+    /// Completes finished calls and wakes the send loop. Call it under the lock after each call into <see cref="CacheCore"/>. Continuations
+    /// are queued, so they do not run under the lock.
     /// </summary>
     private void ProcessOutputs()
     {
@@ -232,10 +232,7 @@ internal sealed partial class CacheDriver
         delivered.TrySetResult();
     }
 
-    /// <summary>
-    /// Reports the writes that completed without some peer's acknowledgement. Loggers and meter listeners run application code, so they are
-    /// called outside the lock.
-    /// </summary>
+    /// <summary>Runs outside the lock, because loggers and meter listeners call application code.</summary>
     private void ReportUnconfirmed()
     {
         (int Count, PeerId Peer) unconfirmed;

@@ -74,7 +74,6 @@ internal sealed partial class CacheDriver : IAsyncDisposable
 
     public string Name { get; }
 
-    /// <summary>The name of the broadcast channel that carries the cache's messages.</summary>
     public string Channel { get; }
 
     public CacheOptions Options { get; }
@@ -150,7 +149,6 @@ internal sealed partial class CacheDriver : IAsyncDisposable
             return !_isClosed && _core.HasUnsentWrites;
     }
 
-    /// <summary>Runs a background loop, and closes the cache when the loop exits because of disposal, node shutdown or an error.</summary>
     private async Task RunAsync(Func<Task> loop)
     {
         try
@@ -222,10 +220,7 @@ internal sealed partial class CacheDriver : IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// Starts sending the next message, or returns false if there is none. The caller must hold the send lock, which keeps messages in
-    /// order.
-    /// </summary>
+    /// <summary>The caller must hold the send lock, which keeps messages in order.</summary>
     private bool TrySendNext(out Task sending)
     {
         CacheMessage? message;

@@ -25,7 +25,6 @@ internal sealed class AckTracker(CacheSettings settings, WriterSet writers)
         return null;
     }
 
-    /// <summary>Recomputes <see cref="Delivered"/> from the members' acknowledgements.</summary>
     public void Advance()
     {
         var lowest = _lastAwaited;

@@ -8,7 +8,6 @@ namespace Mosaik.Caching.Protocol;
 /// </content>
 internal sealed partial class CacheCore
 {
-    /// <summary>Processes a message from another node.</summary>
     public void Receive(PeerId node, CacheMessage message, TimeSpan now)
     {
         if (message.From == _id || (message.To != 0 && message.To != _id))
@@ -38,7 +37,6 @@ internal sealed partial class CacheCore
         Advance();
     }
 
-    /// <summary>Records that a writer has made the given writes, and adds the writer if it is new.</summary>
     private Writer RecordAnnounced(ulong id, WriteWatermark writes)
     {
         if (_writers.Find(id) is not { } writer)
@@ -98,7 +96,6 @@ internal sealed partial class CacheCore
         return sender.IsMember && !wasMember;
     }
 
-    /// <summary>Marks the writes of a message as known, or requests a resend if earlier writes are missing.</summary>
     private void AdvanceKnown(Writer sender, CacheMessage message)
     {
         RecordAnnounced(sender.Id, message.After);

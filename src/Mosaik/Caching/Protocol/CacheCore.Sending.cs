@@ -26,10 +26,8 @@ internal sealed partial class CacheCore
 
     public bool HasMessage => HasBroadcast || HasUnicast;
 
-    /// <summary>Whether any local write has never been sent.</summary>
     public bool HasUnsentWrites => _log.HighestSent < _log.Written.Number;
 
-    /// <summary>Whether this node has written or removed any entry.</summary>
     public bool HasWritten => _log.Written.Number > 0;
 
     private bool HasBroadcast => _isHeartbeatDue || _log.HasUnsent || _lookups.HasDue || _renewals.Count > 0 || _refill.Request is not null;

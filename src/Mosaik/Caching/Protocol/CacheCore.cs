@@ -43,7 +43,6 @@ internal sealed partial class CacheCore
         _refillServer = new RefillServer(settings, Table, _transfers);
     }
 
-    /// <summary>This node's writer id.</summary>
     public ulong Id => _id;
 
     public CacheTable Table { get; }

@@ -20,7 +20,6 @@ internal sealed class CacheEntry(byte[] key, CacheVersion version, byte[]? value
 
     public byte[]? Value => value;
 
-    /// <summary>The absolute expiration time.</summary>
     public TimeSpan ExpiresAt { get; set; }
 
     /// <summary>The sliding expiration, or zero for none.</summary>

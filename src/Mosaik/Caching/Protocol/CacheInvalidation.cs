@@ -26,10 +26,7 @@ internal readonly record struct CacheInvalidation(KeyMatch Match, byte[] Pattern
     /// <summary>Keys up to this length are never replaced by a digest.</summary>
     public const int MaxShortKeyBytes = 64;
 
-    /// <summary>
-    /// The maximum number of invalidations in one message. It is large because the receiver scans all its entries once for each such
-    /// message.
-    /// </summary>
+    /// <summary>This limit is high because the receiver scans all its entries once per message.</summary>
     public const int MaxPerMessage = 4096;
 
     private const int DigestBytes = 16;

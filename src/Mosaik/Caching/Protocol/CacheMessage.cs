@@ -10,7 +10,6 @@ namespace Mosaik.Caching.Protocol;
 /// </summary>
 internal sealed class CacheMessage
 {
-    /// <summary>The sender's writer id.</summary>
     public ulong From { get; init; }
 
     /// <summary>
@@ -21,16 +20,13 @@ internal sealed class CacheMessage
     /// <summary>The number of valid values that the sender has.</summary>
     public int ValueCount { get; init; }
 
-    /// <summary>Whether the sender requests an acknowledgement.</summary>
     public bool WantsAck { get; set; }
 
     /// <summary>The watermark up to which the sender has discarded its writes and can no longer resend them.</summary>
     public WriteWatermark Lost { get; set; }
 
-    /// <summary>The sender's watermark before the writes in this message.</summary>
     public WriteWatermark Before { get; set; }
 
-    /// <summary>The sender's watermark after the writes in this message.</summary>
     public WriteWatermark After { get; set; }
 
     public List<WriterStatus> Writers { get; } = [];
@@ -49,10 +45,7 @@ internal sealed class CacheMessage
 
     public CachePage? Page { get; set; }
 
-    /// <summary>
-    /// Whether the message uses the protocol extension, which consists of the properties below. Early Mosaik releases do not support the
-    /// extension.
-    /// </summary>
+    /// <summary>Whether the sender supports the properties below. Early Mosaik releases do not.</summary>
     public bool IsExtended { get; set; }
 
     /// <summary>The recipient's writer id, or 0 for a broadcast.</summary>
@@ -87,7 +80,6 @@ internal sealed class CacheMessage
     /// <summary>Whether the message carries data, as opposed to only a heartbeat or an acknowledgement.</summary>
     public bool HasData => After != Before || Chunk is not null || Page is not null || LookupResponses.Count > 0;
 
-    /// <summary>Returns the status that the message reports for a writer, or the default if it reports none.</summary>
     public WriterStatus StatusOf(ulong writer)
     {
         foreach (var status in Writers)
@@ -123,7 +115,6 @@ internal readonly record struct CacheRecord(
 
     public int Bytes => Overhead + Key.Length + (Value?.Length ?? 0);
 
-    /// <summary>Creates the record of a live entry, including its value.</summary>
     public static CacheRecord Of(CacheEntry entry, TimeSpan now)
     {
         // A reader on another thread may have set UsedAt to a later time than now.
@@ -132,10 +123,7 @@ internal readonly record struct CacheRecord(
     }
 }
 
-/// <summary>
-/// One chunk of a large value. <paramref name="Record"/> holds the bytes that start at <paramref name="Offset"/>, and
-/// <paramref name="Length"/> is the size of the whole value.
-/// </summary>
+/// <summary>One chunk of a large value. <paramref name="Record"/> holds the bytes from <paramref name="Offset"/>.</summary>
 internal sealed record CacheChunk(CacheRecord Record, int Offset, int Length);
 
 /// <summary>Extends the sliding expiration of an entry. It is not a write, so it cannot restore a removed entry.</summary>

@@ -6,15 +6,12 @@ namespace Mosaik.Caching.Protocol;
 /// </remarks>
 internal sealed record CacheSettings
 {
-    /// <summary>The maximum size of an encoded key.</summary>
     public const int MaxKeyBytes = 16 * 1024;
 
     /// <summary>The maximum size of an encoded value, regardless of the memory limit.</summary>
     public const int MaxValueBytes = 16 * 1024 * 1024;
 
-    /// <summary>
-    /// The maximum number of pending lookups. The same limit applies to queued lookup responses and to queued expiration renewals.
-    /// </summary>
+    /// <summary>Limits pending lookups, queued lookup responses and queued expiration renewals, each separately.</summary>
     public const int MaxPending = 65_536;
 
     public const int HeartbeatTicks = 4;
@@ -31,15 +28,12 @@ internal sealed record CacheSettings
     /// <summary>The time after which a new node is considered warm, even if it has not finished copying the other nodes' entries.</summary>
     public const int WarmupTicks = 240;
 
-    /// <summary>How often <see cref="CacheCore.OnTick"/> is called.</summary>
     public static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The lifetime of entries that do not expire.</summary>
     public static readonly TimeSpan Forever = TimeSpan.FromDays(36_500);
 
     public required long MaxBytes { get; init; }
 
-    /// <summary>How long to wait for a member's response.</summary>
     public required int ResponseTicks { get; init; }
 
     /// <summary>How long to wait for a value factory on another node.</summary>
@@ -54,7 +48,6 @@ internal sealed record CacheSettings
     /// <summary>The target size of a message. The last entry that is added may take the message over this size.</summary>
     public int MessageBytes { get; init; } = 32 * 1024;
 
-    /// <summary>The chunk size. Values above this size are split into chunks.</summary>
     public int ChunkBytes { get; init; } = 64 * 1024;
 
     /// <summary>How long to wait for a silent node or for missing writes.</summary>

@@ -137,7 +137,6 @@ internal sealed class CacheTable
     /// <summary>All entries, including tombstones. Any thread may enumerate them while the table changes.</summary>
     public IEnumerable<CacheEntry> Entries() => _entries.Select(static pair => pair.Value);
 
-    /// <summary>Drops the values that match a condition, without leaving tombstones.</summary>
     public void DropAll(Predicate<CacheEntry> matches)
     {
         for (CacheEntry? entry = _values.First, next; entry is not null; entry = next)

@@ -37,6 +37,5 @@ internal sealed class ChunkAssembler(ulong self, int maxValueBytes)
         return null;
     }
 
-    /// <summary>Discards the partially received value from a node.</summary>
     public void Discard(PeerId from) => _partial.Remove(from);
 }

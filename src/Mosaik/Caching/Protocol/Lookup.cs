@@ -20,7 +20,6 @@ internal sealed class Lookup(long id, byte[] key, long claimTimestamp, long tick
 
     public LookupState State { get; set; }
 
-    /// <summary>The entry that was found, if the state is <see cref="LookupState.Found"/>.</summary>
     public CacheEntry? Entry { get; set; }
 
     /// <summary>
@@ -38,7 +37,6 @@ internal sealed class Lookup(long id, byte[] key, long claimTimestamp, long tick
     /// <summary>The timer tick at which the current round of requests started. A round lasts for one response timeout.</summary>
     public long RoundStartedAt { get; set; } = tick;
 
-    /// <summary>Whether the lookup request is in the send queue.</summary>
     public bool IsRequestQueued { get; set; }
 }
 

@@ -127,7 +127,6 @@ internal sealed class LookupSet(ulong self, CacheSettings settings, WriterSet wr
         }
     }
 
-    /// <summary>Adds the queued lookup requests to the next message.</summary>
     public void TakeDue(List<LookupRequest> requests)
     {
         for (var bytes = 0; bytes < settings.MessageBytes && _due.TryDequeue(out var lookup);)

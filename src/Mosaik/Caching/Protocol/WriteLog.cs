@@ -23,13 +23,11 @@ internal sealed class WriteLog(int maxWrites)
     /// <summary>The position up to which writes have been discarded and can no longer be resent.</summary>
     public WriteWatermark Lost { get; private set; }
 
-    /// <summary>The position of the latest write.</summary>
     public WriteWatermark Written { get; private set; }
 
     /// <summary>The position up to which writes have been sent. <see cref="Rewind"/> moves it back.</summary>
     public WriteWatermark Sent { get; private set; }
 
-    /// <summary>The highest sequence number that was ever sent.</summary>
     public long HighestSent { get; private set; }
 
     public bool HasUnsent => Sent.Number < Written.Number;

@@ -34,19 +34,16 @@ internal sealed class Writer(ulong id)
     /// <summary>Whether the next broadcast requests the writes after <see cref="Known"/>.</summary>
     public bool NeedsResendRequest { get; set; }
 
-    /// <summary>Whether a resend was already requested in this timer tick.</summary>
     public bool WasResendRequested { get; set; }
 
     /// <summary>The timer tick at which the writer's last message arrived, or null if the writer has timed out or disconnected.</summary>
     public long? LastReceivedAt { get; set; }
 
-    /// <summary>Whether the writer reports that it receives this node's messages.</summary>
     public bool ReceivesFromUs { get; set; }
 
     /// <summary>How many of this node's writes the writer has acknowledged.</summary>
     public long Confirmed { get; set; }
 
-    /// <summary>The number of valid values that the writer has.</summary>
     public int ValueCount { get; set; }
 
     public bool WasMember { get; set; }
@@ -63,7 +60,6 @@ internal sealed class Writer(ulong id)
     /// <summary>Whether the writer is known to have closed its cache, and therefore cannot serve stale values.</summary>
     public bool HasLeft { get; set; }
 
-    /// <summary>Whether the writer supports the <see cref="CacheMessage.IsExtended">protocol extension</see>.</summary>
     public bool IsExtended { get; set; }
 
     /// <summary>The send time of the latest message from the writer.</summary>
@@ -80,10 +76,8 @@ internal sealed class Writer(ulong id)
     /// <summary>Whether the writer has sent writes that this node has not acknowledged yet.</summary>
     public bool HasUnacknowledged { get; set; }
 
-    /// <summary>Whether a message to the writer is queued.</summary>
     public bool IsReplyQueued { get; set; }
 
-    /// <summary>The writer's lookup requests that this node has not responded to yet.</summary>
     public Queue<LookupRequest> LookupRequests { get; } = [];
 
     /// <summary>The number of large values queued for this writer, excluding broadcast values.</summary>

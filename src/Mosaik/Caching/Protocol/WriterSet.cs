@@ -24,7 +24,6 @@ internal sealed class WriterSet(ulong self)
 
     public IReadOnlyList<Writer> All => _all;
 
-    /// <summary>The latest timestamp of any dropped write.</summary>
     public long LatestDroppedTimestamp { get; private set; }
 
     public static bool IsRecent(long timestamp, long clock) => clock - timestamp < ReportDuration;
@@ -41,7 +40,6 @@ internal sealed class WriterSet(ulong self)
         return writer;
     }
 
-    /// <summary>Whether all connected writers support the <see cref="CacheMessage.IsExtended">protocol extension</see>.</summary>
     public bool AreAllExtended => _all.TrueForAll(static w => w.IsExtended || w.LastReceivedAt is null);
 
     /// <summary>Marks the writers on the selected nodes as disconnected.</summary>

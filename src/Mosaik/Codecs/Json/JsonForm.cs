@@ -8,7 +8,7 @@ namespace Mosaik.Codecs.Json;
 /// <summary>Converts the encoded keys or values of a collection to JSON and back (docs/operations/cli.md#records-and-json-values).</summary>
 internal abstract class JsonForm
 {
-    /// <summary>The converter for an unknown type.</summary>
+    /// <summary>The transcoder for an unknown type.</summary>
     public static JsonForm Opaque { get; } = new OpaqueForm();
 
     /// <summary>Whether every value is a JSON string. If so, the quotation marks can be omitted in user input and output.</summary>
@@ -17,7 +17,7 @@ internal abstract class JsonForm
     /// <summary>Whether a wire name denotes a serialization format (JSON or custom) instead of a postcard type.</summary>
     public static bool IsFormat(string typeName) => typeName.StartsWith("format::", StringComparison.Ordinal);
 
-    /// <summary>Returns the converter for a type.</summary>
+    /// <summary>Creates the transcoder for a type.</summary>
     /// <param name="typeName">The type's wire name.</param>
     /// <param name="role">The name under which the layout lists the type, such as "key" or "value".</param>
     /// <param name="recorded">The layout (schema) that the collection has recorded, or null if it has none.</param>

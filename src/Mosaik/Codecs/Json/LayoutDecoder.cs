@@ -18,7 +18,6 @@ internal sealed class LayoutDecoder(Layout layout, Utf8JsonWriter json)
     private long _stepsLeft;
     private int _depth;
 
-    /// <summary>Whether a layout node describes the given built-in type.</summary>
     public static bool IsScalar(LayoutNode node, string name) => node.Kind == NodeKind.Scalar && node.Name == name;
 
     /// <summary>Writes the value.</summary>

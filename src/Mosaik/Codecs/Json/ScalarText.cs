@@ -23,7 +23,7 @@ internal static class ScalarText
         return TryParseNumber(text, out number) && (json.ValueKind == JsonValueKind.Number || !text.Contains('.', StringComparison.Ordinal));
     }
 
-    /// <summary>Inserts the colon into a timestamp's UTC offset, if the offset has the form <c>+0100</c>.</summary>
+    /// <summary>Converts a UTC offset such as <c>+0100</c> to <c>+01:00</c>.</summary>
     public static string NormalizeOffset(string time) =>
         time is [.., '+' or '-', _, _, not ':', _] && time.Contains(':', StringComparison.Ordinal) ? time.Insert(time.Length - 2, ":") : time;
 

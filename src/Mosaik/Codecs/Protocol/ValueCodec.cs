@@ -42,7 +42,6 @@ internal abstract class ValueCodec(DatumFormat format)
         var codec => new CustomValues<T>(format, codec, store),
     };
 
-    /// <summary>Whether the bytes can be decoded as the value type.</summary>
     public abstract bool CanDecode(ReadOnlySpan<byte> bytes);
 }
 
@@ -76,7 +75,6 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
         throw new InvalidDataException($"The value cannot be read back from its {Format.Name} encoding: {cause.Message}", cause);
     }
 
-    /// <summary>Decodes a value into a new object.</summary>
     public abstract bool TryDecode(ReadOnlySpan<byte> bytes, [MaybeNullWhen(false)] out T value);
 
     /// <summary>Decodes a value into a new object.</summary>
@@ -113,10 +111,10 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// <summary>Whether two values have the same runtime type. Unknown fields must not be copied between different derived types.</summary>
     protected static bool HaveSameType(T one, T other) => one is not null && one.GetType() == other?.GetType();
 
-    /// <summary>Throws if a value has not survived the round trip, that is, if its decoded copy differs from the original.</summary>
+    /// <summary>Throws if the decoded copy differs from the original value.</summary>
     protected virtual void VerifyRoundTrip(T value, T copy, byte[] bytes) => RoundTrip.Require(value, copy, bytes, Write);
 
-    /// <summary>Encodes a value without checking the result.</summary>
+    /// <summary>Unlike <see cref="Encode"/>, does not verify the result.</summary>
     protected abstract byte[] Write(T value);
 
     /// <summary>
@@ -124,6 +122,5 @@ internal abstract class ValueCodec<T>(DatumFormat format, StoreId store) : Value
     /// </summary>
     protected abstract bool IsEquivalent(T value, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> encoded);
 
-    /// <summary>Returns an exception that explains why <see cref="TryDecode"/> rejects the bytes.</summary>
     protected abstract Exception GetDecodeError(ReadOnlySpan<byte> bytes);
 }

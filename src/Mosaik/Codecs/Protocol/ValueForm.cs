@@ -11,15 +11,15 @@ namespace Mosaik.Codecs.Protocol;
 /// <param name="bits">The bit width of an integer type, <see cref="ByteArray"/> for a byte array, or 0 for any other type.</param>
 internal abstract class ValueForm(int bits)
 {
-    /// <summary>The value of <c>bits</c> for a length-prefixed byte array.</summary>
+    /// <summary>The bit width that denotes a length-prefixed byte array.</summary>
     protected const int ByteArray = -1;
 
     private const int MaxVarintLength = 10;
     private const byte ContinuationBit = 0x80;
 
     /// <summary>
-    /// A fast check for canonical integers and byte arrays. If it returns false, call <see cref="TryCanonicalize"/>. The method is
-    /// non-generic so that it runs as optimized code immediately after process start.
+    /// A fast check for integers and byte arrays. If it returns false, call <see cref="TryCanonicalize"/>. It is non-generic so that it
+    /// runs as optimized code immediately after process start.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public bool IsCanonical(ReadOnlySpan<byte> bytes)
@@ -68,10 +68,7 @@ internal sealed class ValueForm<T>() : ValueForm(BitsOf())
 {
     public static ValueForm<T> Instance { get; } = new();
 
-    /// <summary>
-    /// Whether every encoded value is guaranteed to decode. This holds for numbers, strings, byte arrays and ids, because decoding them
-    /// runs no application code.
-    /// </summary>
+    /// <summary>True for numbers, strings, byte arrays and ids. They always decode, because decoding them runs no application code.</summary>
     public static bool IsPlain { get; } = typeof(T).IsPrimitive || typeof(T) == typeof(string) || typeof(T) == typeof(byte[])
         || (typeof(T).IsValueType && typeof(T).Namespace == typeof(PeerId).Namespace);
 

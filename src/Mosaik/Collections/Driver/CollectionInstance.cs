@@ -33,7 +33,6 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>Creates an empty state machine of this kind; null for a table.</summary>
     public Func<CollectionCore>? CreateCore { get; init; }
 
-    /// <summary>Renders the items as text.</summary>
     public required Lazy<ItemTable> Table { get; init; }
 
     public ReadBarrier Barrier { get; set; } = null!; // set before the instance is shared
@@ -47,7 +46,6 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
     /// <summary>Runs the migration; null if there is none.</summary>
     public Migrator? Migrator { get; set; }
 
-    /// <summary>Whether the collection has a migration that may still be incomplete.</summary>
     public bool IsMigrating => Gate is { IsOpen: false };
 
     public bool RejectsEarlyReads { get; init; }
@@ -71,7 +69,6 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
 
     public CollectionMetrics Metrics { get; set; } = null!; // set before the instance is shared
 
-    /// <summary>Merges the writes of both sides after a network partition.</summary>
     public Merger Merger { get; set; } = null!; // set before the instance is shared
 
     public OfflineWarnings Warnings { get; set; } = null!; // set before the instance is shared
@@ -131,7 +128,7 @@ internal sealed class CollectionInstance(ServiceDefinition definition, Collectio
             throw CollectionClosedException.Failed(StoreId, failure);
     }
 
-    /// <summary>Publishes a new state. Runs on the group's loop.</summary>
+    /// <summary>Runs on the group's loop.</summary>
     public void Publish(CollectionState state)
     {
         Volatile.Write(ref _state, state);

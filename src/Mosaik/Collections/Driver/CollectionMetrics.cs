@@ -59,7 +59,6 @@ internal sealed class CollectionMetrics : ISnapshotSyncObserver
 
     public void RecordSize(int items) => _size.Record(items, _labels);
 
-    /// <summary>Counts the changes that a finished merge has kept and discarded.</summary>
     public void Merged(int merged, int conflicts)
     {
         _merged.Add(merged, _labels);

@@ -10,7 +10,6 @@ internal interface ICustomMachine : IStateMachine<byte[], Unit, Unit, bool>
     /// <summary>A task that completes when the group has stopped and the state machine's background loops have exited.</summary>
     Task Completion { get; }
 
-    /// <summary>Whether the local replica has jobs in its outbox.</summary>
     bool HasJobs { get; }
 
     /// <summary>Starts the background loops. Called after the group has been created.</summary>

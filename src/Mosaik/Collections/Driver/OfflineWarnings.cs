@@ -36,7 +36,7 @@ internal sealed class OfflineWarnings : IDisposable
             static state => ((OfflineWarnings)state!).OnTimer(), this, WarningDelay, Timeout.InfiniteTimeSpan); // the state is this instance
     }
 
-    /// <summary>Called when a read sees the initial, empty state. Logs a warning if the collection has never been online.</summary>
+    /// <summary>Called when a read sees the initial, empty state.</summary>
     public void OnEmptyRead()
     {
         if (Volatile.Read(ref _hasWarnedOfRead) == 0 && !_instance.Group.HasBeenOnline && Interlocked.Exchange(ref _hasWarnedOfRead, 1) == 0)

@@ -26,7 +26,6 @@ internal sealed class ReadBarrier(CollectionInstance instance, GroupsContext con
     private Completion<LogIndex>? _nextRound;
     private bool _isRunning;
 
-    /// <summary>How many queries have been started.</summary>
     public long Rounds { get; private set; }
 
     private ObservedValue<GroupStatus> Status => instance.Group.When.Status;

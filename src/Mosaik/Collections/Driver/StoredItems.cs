@@ -16,7 +16,6 @@ internal static class StoredItems
 {
     private const int StackBuffer = 256;
 
-    /// <summary>Decodes the key of an item.</summary>
     public static T Key<T>(StoredItem item, int part, DecodedValues? cache)
     {
         if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>())
@@ -48,7 +47,6 @@ internal static class StoredItems
         return TryReadCold(item, part, values, out value);
     }
 
-    /// <summary>Decodes the value of a single-value collection, if it has one.</summary>
     public static Optional<T> SingleValue<T>(StoredItem? item, ValueCodec<T> values) => item is null ? default
         : TryGetValue(item, 0, values, out var value) ? new Optional<T>(value)
         : throw values.Undecodable(item.Part(0), null);

@@ -30,7 +30,6 @@ public sealed class CollectionClosedException : NetworkClosedException
     /// <summary>Gets whether the write may have been applied, or null if the call was not a write.</summary>
     public OfflineOutcome? Outcome { get; }
 
-    /// <summary>Creates the exception for a read of a collection that has failed on this node.</summary>
     internal static CollectionClosedException Failed(StoreId store, Exception cause) =>
         new(store, $"The collection {store:N} cannot be read, because it has failed on this node: {(cause.InnerException ?? cause).Message}", cause);
 

@@ -4,7 +4,6 @@ namespace Mosaik.Collections.Persistent;
 /// <typeparam name="T">The type of the items.</typeparam>
 internal interface ITreeProbe<in T>
 {
-    /// <summary>The rank of the search key.</summary>
     ulong Rank { get; }
 
     /// <summary>

@@ -74,7 +74,6 @@ internal readonly struct Tree<T>(TreeNode root)
         return -1;
     }
 
-    /// <summary>Returns up to <paramref name="length"/> items, starting at <paramref name="start"/>.</summary>
     public TreeRange<T> Range(int start, int length) => new(this, start, length, 1);
 
     public TreeRange<T> Reversed() => new(this, Count - 1, Count, -1);

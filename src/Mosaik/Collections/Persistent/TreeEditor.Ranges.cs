@@ -19,7 +19,6 @@ internal sealed partial class TreeEditor<T>
         _weight = weight;
     }
 
-    /// <summary>Splits a tree before <paramref name="index"/>.</summary>
     private (Tree<T> Left, Tree<T> Right) Split(Tree<T> tree, int index)
     {
         if (index == 0)

@@ -18,8 +18,7 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
     private TreeNode _root = TreeNode.Empty;
     private object _owner = new();
 
-    // Fast path for appends: items go directly into _lastLeaf, and updating the ancestors' counts is deferred. _uncounted is the number of
-    // deferred items.
+    // Fast path for appends: items go directly into _lastLeaf, and updating the ancestors' counts is deferred.
     private TreeNode? _lastLeaf;
     private int _uncounted;
     private long? _weight;
@@ -51,7 +50,6 @@ internal sealed partial class TreeEditor<T>(Func<T, int>? weigh = null)
         return new Tree<T>(root);
     }
 
-    /// <summary>Replaces the content with <paramref name="tree"/>.</summary>
     public void Reset(Tree<T> tree) => (_root, _lastLeaf, _uncounted, _weight) = (tree.Root, null, 0, null);
 
     public void Clear() => Reset(default);

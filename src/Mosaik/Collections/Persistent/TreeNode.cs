@@ -67,9 +67,7 @@ internal class TreeNode(object? owner)
 
     public virtual TreeNode CreateEmpty(object owner) => new(owner);
 
-    /// <summary>
-    /// Returns this node if it belongs to <paramref name="owner"/>. Otherwise, returns a copy that belongs to <paramref name="owner"/>.
-    /// </summary>
+    /// <summary>Returns this node if <paramref name="owner"/> owns it; otherwise, a copy for that owner.</summary>
     public TreeNode MutableFor(object owner)
     {
         if (ReferenceEquals(Owner, owner))
@@ -104,7 +102,6 @@ internal class TreeNode(object? owner)
         OnSet(at);
     }
 
-    /// <summary>Shifts slots to the right to open a gap at <paramref name="at"/>.</summary>
     public virtual void InsertGap(int at, int length)
     {
         Span<ulong> ranks = _ranks;
@@ -132,7 +129,6 @@ internal class TreeNode(object? owner)
         source.Slots.Slice(start, length).CopyTo(((Span<object?>)_slots)[at..]);
     }
 
-    /// <summary>Returns the number of slots whose rank is less than <paramref name="rank"/>.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int CountBelow(ulong rank)
     {
@@ -154,7 +150,6 @@ internal class TreeNode(object? owner)
     /// <summary>Creates a node of the same kind, with copies of the fields that its subclass adds.</summary>
     protected virtual TreeNode CreateCopy(object owner) => new(owner);
 
-    /// <summary>Called after a slot is filled.</summary>
     protected virtual void OnSet(int at)
     {
         // A leaf keeps no counts per slot.

@@ -7,7 +7,6 @@ namespace Mosaik.Collections.Persistent;
 [InlineArray(MaxHeight)]
 internal struct TreePath
 {
-    /// <summary>An upper bound on the height of a tree.</summary>
     public const int MaxHeight = 12;
 
     private int _first;

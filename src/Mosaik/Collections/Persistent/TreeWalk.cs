@@ -32,7 +32,6 @@ internal struct TreeWalk<T>
 
     public readonly int Count => Height == 0 ? 1 : Unsafe.As<TreeNode>(Head).Count; // above height 0, the head is a node
 
-    /// <summary>The first item of the head.</summary>
     public readonly T First
     {
         get

@@ -6,7 +6,6 @@ namespace Mosaik.Collections.Protocol;
 // means that the key is absent. A single-value collection is treated as having one implicit key.
 internal abstract partial class CollectionCore
 {
-    /// <summary>Returns an immutable version of the current items.</summary>
     public Tree<StoredItem> FreezeItems() => Items.Freeze();
 
     /// <summary>Resets the items to a previously frozen state, in constant time.</summary>
@@ -21,7 +20,6 @@ internal abstract partial class CollectionCore
     public StoredItem? Find(Tree<StoredItem> items, StoredItem key) => !IsKeyed ? items.Count > 0 ? items[0] : null
         : items.TryFind(new KeyProbe(key.KeyBytes), out var item) ? item : null;
 
-    /// <summary>The current item of a key.</summary>
     public StoredItem? Find(StoredItem key) => !IsKeyed ? Items.Count > 0 ? Items[0] : null
         : Items.TryFind(new KeyProbe(key.KeyBytes), out _, out var item) ? item : null;
 
@@ -46,7 +44,6 @@ internal abstract partial class CollectionCore
             Items.Remove(path);
     }
 
-    /// <summary>Whether a command can replace the item.</summary>
     public virtual bool CanReplace(StoredItem? item) => true;
 
     /// <summary>

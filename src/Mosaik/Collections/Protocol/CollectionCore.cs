@@ -28,7 +28,6 @@ internal abstract partial class CollectionCore
     /// <inheritdoc cref="CommandReader.CopiedValues"/>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; set; }
 
-    /// <summary>The tag of the command that requests a snapshot.</summary>
     public abstract uint SnapshotVariant { get; }
 
     /// <summary>The encoding of the keys, or null if the items have no keys and are ordered by position.</summary>

@@ -45,23 +45,19 @@ internal ref struct CommandReader
     /// <summary>An optional list that collects the arrays into which item bytes were copied from the command.</summary>
     public List<ReadOnlyMemory<byte>>? CopiedValues { get; init; }
 
-    /// <summary>Whether to apply the fields that were read.</summary>
     public readonly bool ShouldApply => !_validateOnly && IsValid;
 
     public readonly bool IsValid => _reader.Error == PostcardError.None;
 
-    /// <summary>Whether a condition of the command did not hold.</summary>
     public bool HasFailedCondition { get; private set; }
 
     public readonly int Position => _reader.Position;
 
-    /// <summary>Marks the command as malformed.</summary>
     public void Fail() => _reader.Fail(PostcardError.InvalidValue);
 
     /// <summary>Records that a condition did not hold, so that part of the command had no effect.</summary>
     public void FailCondition() => HasFailedCondition = true;
 
-    /// <summary>Whether the next byte is <see cref="ValueComparison.CompleteMark"/>.</summary>
     public readonly bool HasCompleteMark => _bytes[Position..] is [ValueComparison.CompleteMark, ..];
 
     /// <summary>Reads a length-prefixed value. The value is not validated, because another application version may have written it.</summary>
@@ -89,13 +85,10 @@ internal ref struct CommandReader
     /// <summary>Reads an option tag, and returns whether a value follows.</summary>
     public bool Option() => IsValid && _reader.TryReadOption(out var isSome) && isSome;
 
-    /// <summary>Reads a varint, such as an index or a command tag.</summary>
     public ulong Number() => IsValid && _reader.TryReadUInt64(out var number) ? number : 0;
 
-    /// <summary>Reads the element count of a list.</summary>
     public int Count() => IsValid && _reader.TryReadCount(1, out var count) ? count : 0;
 
-    /// <summary>Reads the requester and time of a snapshot request.</summary>
     public SnapshotRequest? Request()
     {
         if (!IsValid || !_reader.TryReadRaw(PeerId.Length, out var peer))

@@ -94,7 +94,6 @@ internal ref struct CommandWriter : IDisposable
             _writer.WriteBytes(codec.Encode(value));
     }
 
-    /// <summary>Writes an already encoded value.</summary>
     public void Bytes(byte[] value) => _writer.WriteBytes(value);
 
     /// <summary>
@@ -118,7 +117,6 @@ internal ref struct CommandWriter : IDisposable
             Part(item, part);
     }
 
-    /// <summary>Writes an already encoded value as an option.</summary>
     public void OptionalBytes(byte[]? value)
     {
         _writer.WriteOption(value is not null);
@@ -126,7 +124,7 @@ internal ref struct CommandWriter : IDisposable
             _writer.WriteBytes(value);
     }
 
-    /// <summary>Writes the requester and the time of a snapshot request. The time is truncated to milliseconds.</summary>
+    /// <summary>The request's time is truncated to milliseconds.</summary>
     public void Request(SnapshotRequest request)
     {
         _writer.WriteRaw(request.Requester.AsSpan());
@@ -135,7 +133,6 @@ internal ref struct CommandWriter : IDisposable
         ValueForm<DateTimeOffset>.Instance.Converter.Write(ref _writer, in time);
     }
 
-    /// <summary>Writes a varint, such as an index, a count or a tag.</summary>
     public void Number(long number) => _writer.WriteUInt64((ulong)number);
 }
 

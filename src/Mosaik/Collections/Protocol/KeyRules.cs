@@ -36,7 +36,6 @@ internal static class KeyRules
     /// <typeparam name="T">The type.</typeparam>
     public static bool IsComparable<T>() => typeof(T).IsAssignableTo(typeof(IComparable<T>)) || typeof(T).IsAssignableTo(typeof(IComparable));
 
-    /// <summary>Whether the type's default comparer compares strings, and therefore depends on the current culture.</summary>
     public static bool ComparesByCulture(Type type) =>
         type == typeof(string) || (type.IsAssignableTo(typeof(ITuple)) && type.GenericTypeArguments.Any(ComparesByCulture));
 

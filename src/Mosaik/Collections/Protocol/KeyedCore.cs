@@ -14,7 +14,6 @@ internal abstract class KeyedCore(ValueForm keys) : CollectionCore
             Items.Clear();
     }
 
-    /// <summary>Removes the listed keys that exist.</summary>
     protected void RemoveKeys(ref CommandReader command)
     {
         for (var left = command.Count(); left > 0 && command.IsValid; left--)

@@ -5,7 +5,6 @@ namespace Mosaik.Collections.Protocol;
 /// <summary>Orders encoded priorities: first by a 64-bit rank, and then by a tie-breaker.</summary>
 internal abstract class PriorityForm
 {
-    /// <summary>How priorities are encoded.</summary>
     public abstract ValueForm Values { get; }
 
     /// <summary>Compares the tie-breakers that <see cref="SortKeyOf"/> returned for two priorities of equal rank.</summary>
@@ -48,6 +47,5 @@ internal sealed class ComparedPriorityForm<T> : PriorityForm
 /// <summary>A tie-breaker that holds a decoded priority and uses its comparer.</summary>
 internal abstract class ComparablePriority
 {
-    /// <summary>Compares this priority with another of the same type.</summary>
     public abstract int Compare(ComparablePriority other);
 }

@@ -11,7 +11,8 @@ internal static class PriorityRank
     private const int NumberBits = sizeof(ulong) * 8 - KeyBits - 2;
 
     /// <summary>
-    /// The size of each of the two priority ranges that leave room for key bits: small unsigned values, and signed values around zero.
+    /// The size of each of the two priority ranges that have spare bits for the key hash: small unsigned values, and signed values around
+    /// zero.
     /// </summary>
     private const ulong ExactRangeSize = 1UL << NumberBits;
 

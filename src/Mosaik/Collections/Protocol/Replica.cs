@@ -51,7 +51,6 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
         Publish?.Invoke(state);
     }
 
-    /// <summary>Removes and returns the snapshots taken since the last call.</summary>
     public List<TakenSnapshot> DrainSnapshots()
     {
         if (_taken.Count == 0)
@@ -63,7 +62,6 @@ internal sealed class Replica(CollectionCore core, PeerId self, Func<DateTimeOff
     /// <summary>Encodes the command that makes all members take a snapshot for the requester.</summary>
     public byte[] EncodeSnapshotRequest(PeerId requester) => core.Encode(new SnapshotRequest(requester, clock()));
 
-    /// <summary>Replaces the state with a snapshot.</summary>
     public void Install(Tree<StoredItem> items, LogCursor lastIncluded, Installation installation)
     {
         core.Load(items);

@@ -15,7 +15,6 @@ internal static class SmallItem
     /// </summary>
     public const int MaxCopiedLength = 255;
 
-    /// <summary>Creates an item that holds a copy of the bytes.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static StoredItem Of(ReadOnlySpan<byte> bytes) => bytes.Length switch
     {

@@ -76,7 +76,6 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>Looks up a string key without allocating the string.</summary>
     internal bool TryGetValue(ReadOnlySpan<char> key, [MaybeNullWhen(false)] out TValue value)
     {
         var isFound = StoredItems.TryFind(_state.Items, key, out var item);
@@ -88,7 +87,6 @@ public sealed class MapSnapshot<TKey, TValue> : IReadOnlyDictionary<TKey, TValue
     internal IReadOnlyList<EntryChange<TKey, TValue>> ChangesSince(MapSnapshot<TKey, TValue>? before) =>
         ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _values);
 
-    /// <summary>Decodes tree differences into typed changes.</summary>
     internal static IReadOnlyList<EntryChange<TKey, TValue>> ChangesOf(IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> values)
     {
         var changes = new List<EntryChange<TKey, TValue>>();

@@ -87,7 +87,6 @@ public sealed class PriorityQueueSnapshot<TPriority, TKey, TValue> : IReadOnlyCo
         PriorityQueueSnapshot<TPriority, TKey, TValue>? before) =>
         ChangesOf(TreeDifference.Between(before?._state.Items ?? default, _state.Items, StoredItem.CompareKeys), _values);
 
-    /// <summary>Decodes tree differences into typed changes.</summary>
     internal static IReadOnlyList<PriorityChange<TPriority, TKey, TValue>> ChangesOf(
         IEnumerable<TreeChange<StoredItem>> differences, ValueCodec<TValue> values)
     {

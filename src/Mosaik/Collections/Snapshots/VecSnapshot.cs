@@ -68,10 +68,7 @@ public sealed class VecSnapshot<T> : IReadOnlyList<T>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>
-    /// Returns the first index at which this list differs from <paramref name="before"/>. A null <paramref name="before"/> is treated as an
-    /// empty list.
-    /// </summary>
+    /// <summary>A null <paramref name="before"/> is treated as an empty list.</summary>
     internal int? FirstChangeSince(VecSnapshot<T>? before) => TreeDifference.FirstBetween(
         before?._state.Items ?? default, _state.Items, static (a, b) => a.Bytes.SequenceEqual(b.Bytes));
 

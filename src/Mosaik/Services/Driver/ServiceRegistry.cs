@@ -66,7 +66,6 @@ internal sealed class ServiceRegistry(NetworkGroups groups)
         static string NamesOf(Type[] types) => string.Join(", ", types.Select(static type => type.DisplayName()));
     }
 
-    /// <summary>Releases a handle, and closes the instance if this was the last handle.</summary>
     public async ValueTask ReleaseAsync(ServiceInstance instance)
     {
         lock (_lock)

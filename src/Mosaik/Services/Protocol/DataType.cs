@@ -21,7 +21,6 @@ internal record DataType(string Name, params string[] Roles)
     /// </summary>
     public string? PartitionHazard { get; init; }
 
-    /// <summary>Whether the leader adds a timestamp to each command.</summary>
     public bool AgreesOnTime { get; init; }
 
     /// <summary>Whether values are serialized as JSON when the node's default format is Postcard.</summary>
@@ -56,7 +55,6 @@ internal record DataType(string Name, params string[] Roles)
 
     public DatumFormat FormatOf(DatumFormat? chosen, DatumFormat nodeDefault) => chosen ?? (PrefersJson && nodeDefault.IsPostcard ? DatumFormat.Json() : nodeDefault);
 
-    /// <summary>Builds and validates the group options for an instance from the given replication options.</summary>
     public GroupOptions GroupOptionsOf(string name, ReplicationOptions options, Safety nodeDefault)
     {
         var safety = options.IsSafetySet ? options.Safety : nodeDefault;

@@ -79,7 +79,7 @@ internal sealed class Contention(GroupsContext context)
         }
     }
 
-    /// <summary>Returns the transactions that could share a round with the first transaction in a queue.</summary>
+    /// <summary>Returns the waiting transactions that could be chained to the first transaction in a queue.</summary>
     public Waiter[] GetFollowers(Waiter first)
     {
         lock (_lock)

@@ -73,7 +73,7 @@ internal sealed class TableDriver
     /// <summary>Completes after the group has stopped.</summary>
     public Task Completion => Task.WhenAll(Writer.Completion, Outbox.Completion);
 
-    /// <summary>Starts the client session that submits this node's writes. Call it after the group has been created.</summary>
+    /// <summary>Call this after the group has been created.</summary>
     public void Start() => Writer.Start(_instance.Group);
 
     public T Read<T>(Func<TableCore, T> read)

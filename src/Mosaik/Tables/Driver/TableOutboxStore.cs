@@ -11,7 +11,9 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Tables.Driver;
 
-/// <summary>Connects a table's outbox to a forwarder. The forwarder starts with the first job, so that other tables have no timer.</summary>
+/// <summary>
+/// Gives a forwarder access to a table's outbox. The forwarder starts with the first job, so a table without jobs runs no polling timer.
+/// </summary>
 internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance instance, ServiceRegistry services, ILogger logger) : IOutboxStore
 {
     private static readonly CallOptions Idempotent = new() { Retry = RetryPolicy.Idempotent };
@@ -76,7 +78,8 @@ internal sealed class TableOutboxStore(TableDriver driver, CollectionInstance in
             StartForwarder().OnCommitted(TableOutbox.GetQueue(write));
     }
 
-    // An offline replica may hold jobs of a discarded history, or jobs that were forwarded long ago. The status reports the outage anyway.
+    // Report no jobs while offline, because the replica may hold jobs that were rolled back or forwarded long ago. The status report
+    // already shows the outage.
     public ValueTask<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken) =>
         new(instance.Group.IsOnline ? driver.Read(static core => core.Outbox.ListOldest()) : []);
 

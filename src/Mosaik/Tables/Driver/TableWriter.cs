@@ -33,7 +33,6 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
     /// </summary>
     public static Proposal ClearAll { get; } = new([], []);
 
-    /// <summary>How long the last batch took to commit.</summary>
     public TimeSpan RoundTrip { get; private set; }
 
     protected override TimeSpan NextBatchAt => Calls.WaitingCount > 0 ? TimeSpan.Zero : _needsLease ? _renewAt : TimeSpan.MaxValue;
@@ -67,7 +66,7 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
         return call.Outcome.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Activates the feature level that a transaction with jobs needs, and fails as a write would.</summary>
+    /// <summary>Activates the feature level that a transaction with jobs needs. Throws the same exceptions as a write.</summary>
     public async ValueTask ActivateOutboxAsync(CancellationToken cancellationToken)
     {
         try
@@ -179,7 +178,6 @@ internal sealed class TableWriter(TableDriver driver, CollectionInstance instanc
 
         public Proposal[] Proposals { get; } = chain?.CreateProposals() ?? [proposal];
 
-        /// <summary>The index of the call's first proposal in the batch.</summary>
         public int Position { get; set; }
 
         public CancellationToken Token => token;

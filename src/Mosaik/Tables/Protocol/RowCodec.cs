@@ -42,7 +42,6 @@ internal sealed class RowCodec<TKey, TValue>(StoreId store, ValueCodec<TValue> v
         return new RowWrite(WriteKind.Set, sortKey, TableItem.ContentOf(keyBytes, valueBytes), lifetime.Kind, lifetime.Milliseconds);
     }
 
-    /// <summary>Encodes a write that removes a row or changes its lifetime.</summary>
     public RowWrite Change(WriteKind kind, TKey key, RowLifetime lifetime = default)
     {
         var sortKey = SortKeyOf(key);

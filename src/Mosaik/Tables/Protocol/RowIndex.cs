@@ -21,7 +21,6 @@ internal sealed class RowIndex(Func<TableItem, ulong?> rankOf, Func<StoredItem, 
     /// <summary>Finds a row in an index that <see cref="ByKey"/> has created.</summary>
     public TableItem? Find(byte[] sortKey) => Tree.TryFind(RowProbe.Of(sortKey), out _, out var row) ? (TableItem?)row : null;
 
-    /// <summary>Returns the first row with the given rank, or null.</summary>
     public TableItem? FirstOf(ulong rank) =>
         Tree.PositionOf(new RowProbe(rank, [])) is var at && at < Count && rankOf(this[at]) == rank ? this[at] : null;
 

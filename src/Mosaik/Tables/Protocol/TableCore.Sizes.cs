@@ -6,8 +6,7 @@ namespace Mosaik.Tables.Protocol;
 // Estimates the table's size on the heap, for the memory quota. The estimates are not part of the replicated state.
 internal sealed partial class TableCore
 {
-    // Measured overheads in bytes. RowOverhead is a row's objects plus its share of the tree nodes, IndexOverhead is one entry in a
-    // secondary index, and LookupOverhead is one dictionary entry.
+    // Measured bytes per row (its objects plus its share of the tree nodes), per secondary index entry, and per dictionary entry.
     private const int RowOverhead = 104, IndexOverhead = 54, LookupOverhead = 96;
 
     public long HeapBytes => Outbox.HeapBytes + _rows.Tree.Weight + ((long)Count * RowOverhead) + ((long)(_byExpiry.Count + _byOwner.Count) * IndexOverhead);

@@ -7,7 +7,10 @@ using PolyType;
 
 namespace Mosaik.Tables.Protocol;
 
-/// <summary>The jobs that a table's transactions have committed, until their queues have accepted the jobs (docs/protocol/outbox.md).</summary>
+/// <summary>
+/// A transactional outbox: stores the jobs that a table's transactions have committed until their work queues accept them
+/// (docs/protocol/outbox.md).
+/// </summary>
 internal sealed class TableOutbox
 {
     public const int FeatureLevel = 3;
@@ -40,7 +43,7 @@ internal sealed class TableOutbox
 
     public void Add(RowWrite write, long time)
     {
-        // The state machine has no random numbers, so the id of the first row for a queue also serves as the id of the source.
+        // A state machine cannot generate random numbers, so the cursor reuses the first row's random id as its source id.
         var id = BinaryPrimitives.ReadUInt128LittleEndian(write.Content);
         Append(GetQueue(write), new OutboxCursor(id, 0), [new OutboxRow(id, time, write.Content[IdBytes..])]);
     }

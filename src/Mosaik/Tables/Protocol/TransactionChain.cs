@@ -3,8 +3,9 @@ using Mosaik.Collections;
 namespace Mosaik.Tables.Protocol;
 
 /// <summary>
-/// Transactions of one node that all set the same hot row and share a consensus round. Each transaction runs on the pending writes of its
-/// predecessors and gets its own revision, and either all of them commit or none does (docs/protocol/tables.md#transaction-chains).
+/// Commits several local transactions that set the same contended (hot) row in one consensus round trip. Each transaction runs on the
+/// pending writes of its predecessors and gets its own revision. Either all of them commit or none does
+/// (docs/protocol/tables.md#transaction-chains).
 /// </summary>
 /// <remarks>
 /// The chain consists of ordinary proposals, so members of every version can apply it. The first proposal validates the reads of the whole
@@ -86,7 +87,8 @@ internal sealed class TransactionChain
     /// <summary>Reads the chain's part of a batch reply. Returns the first transaction's revision, or null if the chain was not applied.</summary>
     public ulong? Complete(byte[] reply, int firstProposal)
     {
-        // The first transaction always changes a row, so the outcome 0 belongs to a no-op that has replaced a withdrawn chain.
+        // The first transaction always changes a row, so the outcome 0 (no change) means that the chain was withdrawn and replaced by
+        // no-ops.
         if (TableCore.OutcomeOf(reply, firstProposal + 1) == 0)
             return null;
         for (var i = 0; i < _links.Count; i++)
@@ -112,7 +114,8 @@ internal sealed class TransactionChain
         // Only the first transaction activates the feature level of the outbox.
         var needsActivation = _links is [var first, ..] && link.HasJobs() && !first.Proposal.HasJobs();
 
-        // A range is a snapshot that can outlive the function, and its revision and lifetimes would be wrong for pending rows.
+        // A range read returns a snapshot that the caller may keep, and that snapshot would show wrong revisions and lifetimes for
+        // uncommitted rows.
         var readsPendingRange = Array.Exists(link.Conditions, read =>
             read.To is not null && _links.Exists(earlier => Array.Exists(earlier.Proposal.Writes, write => read.Covers(write.SortKey))));
         return setsHotRow && !mayExpireAtOnce && !needsActivation && !readsPendingRange
@@ -123,7 +126,8 @@ internal sealed class TransactionChain
         ? read with { Revision = _committed.Items.Find(read.From)?.Revision ?? 0 }
         : read with { Count = (uint)_committed.Items.Locate(read).Count };
 
-    // The hot row is absent between two links, so the state machine cannot look up the lifetime that a write keeps.
+    // Replaces LifetimeKind.Unchanged with the actual lifetime. The state machine cannot look it up, because the hot row is absent between
+    // two links.
     private RowWrite ResolveLifetime(RowWrite write)
     {
         if (write.Lifetime != LifetimeKind.Unchanged)
@@ -132,7 +136,7 @@ internal sealed class TransactionChain
     }
 }
 
-/// <summary>A transaction of a <see cref="TransactionChain"/>, as the readers of its rows see it.</summary>
+/// <summary>The commit state of a transaction in a <see cref="TransactionChain"/>, shared with later transactions that read its rows.</summary>
 internal sealed class PendingTransaction
 {
     /// <summary>The transaction's revision, or null unless the chain has committed.</summary>
@@ -150,7 +154,7 @@ internal sealed class PendingItem(RowWrite write, PendingTransaction writer) : T
     /// <summary>Records that the application has received the row as a <see cref="TableRow{TKey, TValue}"/>, which shows the lifetime.</summary>
     public void OnExposed() => writer.IsMetadataNeeded |= _hasLifetime;
 
-    /// <summary>Returns the revision for the application. A transaction that asks before the commit runs again in a later round.</summary>
+    /// <summary>Returns the revision, or 0 before the commit. A transaction that reads it before the commit is rerun in a later round.</summary>
     public ulong ReadRevision()
     {
         writer.IsMetadataNeeded = true;

@@ -20,16 +20,14 @@ internal sealed class Merger(CollectionInstance instance, GroupsContext context,
 
     public DivergenceHub<MergeReport> Reports { get; } = new(context.Scheduler);
 
-    /// <summary>Whether rolled-back changes are still being merged.</summary>
     public bool IsMerging => Volatile.Read(ref _running) > 0;
 
-    /// <summary>Starts monitoring the group. Call it after the group has been created.</summary>
+    /// <summary>Call this after the group has been created.</summary>
     public void Start() => _tasks.Start(WatchGroupAsync);
 
     /// <summary>Waits for the background tasks, which stop with the group.</summary>
     public ValueTask WhenStoppedAsync() => _tasks.WhenEmptyAsync();
 
-    /// <summary>Drives a merge in the background until it finishes.</summary>
     public void Run(Merge merge)
     {
         Interlocked.Increment(ref _running);

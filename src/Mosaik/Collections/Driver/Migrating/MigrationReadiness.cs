@@ -27,7 +27,6 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
     /// <summary>A problem that needs attention but does not block the target collection, or null if there is none.</summary>
     public string? Warning { get => _warning; set => _warning = value; }
 
-    /// <summary>Excludes the source collection and the progress register from all later readiness checks.</summary>
     public void Settle() => _hasBeenReady = true;
 
     public ComponentReadiness Check(ReadinessContext node)
@@ -67,7 +66,8 @@ internal sealed class MigrationReadiness(CollectionInstance target, MigrationHan
             : Step == MigrationStep.Refuse ? ("migration-stopped", FindingLevel.Unhealthy, "has stopped")
             : ("migration-pending", FindingLevel.Degraded, "is not complete");
 
-        // A reason has the form "cause; fix". It can contain the name of the source, which a secret must keep from other nodes.
+        // A reason has the form "cause; fix". It can contain the source's name, which other nodes must not learn if the source has a
+        // collection secret.
         var reason = warning ?? (handles.Source.Shared.Options.Secret is null ? gate.Reason : "the reason is private; see the readiness check of the reporting nodes");
         var parts = reason.Split("; ", 2);
         var fix = parts is [_, var advice] ? $"{char.ToUpperInvariant(advice[0])}{advice[1..]}." : "Let the rollout continue on all replicas, or roll it back.";

@@ -36,8 +36,8 @@ internal sealed class MigrationSource(CollectionReader source, GroupsContext con
     public static bool CanBeSealed(CollectionReader source) => source.Shared.Options.Safety.Digest is not null;
 
     /// <summary>
-    /// Asks the source's leader for the seal, and returns the obstacle if one is known. A table has to forward its jobs first, because a
-    /// sealed table cannot delete jobs from its outbox.
+    /// Asks the source's leader to seal the source, and returns what blocks sealing, if known. A table has to forward its jobs first,
+    /// because a sealed table cannot delete jobs from its outbox.
     /// </summary>
     public async ValueTask<string?> RequestSealAsync() => source.Shared.Custom is { HasJobs: true }
         ? "its outbox still has jobs; open their work queue in this release and make sure that the queue has free space, or call DiscardOutboxJobsAsync"

@@ -55,7 +55,6 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
             _all.Remove(_all.Take(MaxBeforeLog + 1).MinBy(static c => c.PinnedUntil)!); // the list is not empty
     }
 
-    /// <summary>Adds a checkpoint for the snapshot that was restored from disk.</summary>
     public void OnRestored(CollectionState state) => _all.Add(new Checkpoint(state, TimeSpan.MinValue));
 
     /// <summary>Pins a checkpoint for a member that may now be on another side of a partition.</summary>

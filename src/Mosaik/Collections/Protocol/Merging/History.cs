@@ -169,7 +169,6 @@ internal sealed class History(Func<CollectionCore> createCore, PeerId self, Snap
         };
     }
 
-    /// <summary>Called before a snapshot replaces the local log.</summary>
     public void OnInstalling(ISyncHost host, LogCursor lastIncluded, Installation installation)
     {
         Invariant.Always(installation.Merge is not null || ActiveMerge is null, "a snapshot does not discard a merge in progress");

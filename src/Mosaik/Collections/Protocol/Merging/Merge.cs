@@ -43,7 +43,6 @@ internal abstract class Merge(CollectionCore core, PeerId self, MergeScope scope
 
     public Replay Replay => replay;
 
-    /// <summary>Whether some changes are not committed yet.</summary>
     public abstract bool HasWork { get; }
 
     protected CollectionCore Core => core;

@@ -88,6 +88,5 @@ internal sealed class MergeScope
     /// </summary>
     public bool NeedsVersions { get; }
 
-    /// <summary>Whether the group has Rust members.</summary>
     public bool HasRustMembers { get; init; }
 }

@@ -80,10 +80,7 @@ internal sealed class Replay(CollectionCore core, MergeScope scope, List<Retaine
     }
 }
 
-/// <summary>
-/// A log entry with the states before and after it. <c>IsTagged</c> is true if the entry comes from a merge, and false if it comes from the
-/// application.
-/// </summary>
+/// <summary>A log entry with the states before and after it. <c>IsMergeCommand</c> is false for the application's commands.</summary>
 internal sealed record AppliedEntry(EntryId Id, byte[] Command, Tree<StoredItem> Before, Tree<StoredItem> After, bool IsTagged, MergeMarker? Marker)
 {
     /// <summary>The cost of replaying the entry, in the work units that <see cref="Installation"/> uses to slice its work.</summary>

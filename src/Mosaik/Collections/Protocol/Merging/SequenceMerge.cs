@@ -13,8 +13,7 @@ internal sealed class SequenceMerge(CollectionCore core, PeerId self, MergeScope
 {
     private readonly Queue<StoredItem> _elements = new();
 
-    // The number of pending and of committed elements in _elements, by content hash. Among equal elements, the earliest are treated as
-    // committed.
+    // Element counts by content hash. Among equal elements, the earliest are treated as committed.
     private readonly Dictionary<UInt128, int> _pending = [];
     private readonly Dictionary<UInt128, int> _committed = [];
     private bool _needsBarrier;

@@ -49,7 +49,6 @@ internal sealed class VersionVector
     /// </summary>
     public bool Covers(VersionVector other) => !other.IsEmpty && other._ends.TrueForAll(Has);
 
-    /// <summary>Whether the vectors have a term in common.</summary>
     public bool Overlaps(VersionVector other) => _ends.Exists(end => other[end.Term] > 0);
 
     public void Write(ref PostcardWriter writer) => EntryId.WriteList(ref writer, _ends);

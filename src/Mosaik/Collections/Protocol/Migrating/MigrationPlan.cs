@@ -3,8 +3,8 @@ using System.Security.Cryptography;
 
 namespace Mosaik.Collections.Protocol.Migrating;
 
-/// <summary>How a migration writes to one kind of collection.</summary>
-/// <param name="ItemType">The type of its items.</param>
+/// <summary>Describes how a migration encodes its writes for one kind of collection.</summary>
+/// <param name="ItemType">The type of the collection's items.</param>
 /// <param name="Encode">Turns a sequence of such items, each with its expiration time, into one command per item.</param>
 /// <param name="Clear">The command that removes all items; null if the kind has none.</param>
 internal sealed record MigrationPlan(Type ItemType, Func<object, IEnumerable<byte[]>> Encode, Func<Groups.Unit, byte[]>? Clear)

@@ -50,7 +50,6 @@ internal sealed record MigrationRule
     /// </summary>
     public bool? HasLateWrites { get; init; }
 
-    /// <summary>Whether the source supports sealing and still has to be sealed.</summary>
     public bool NeedsSeal { get; init; }
 
     /// <summary>
@@ -64,7 +63,9 @@ internal sealed record MigrationRule
 
     public ulong TargetRevision { get; init; }
 
-    /// <summary>Whether the target lacks the recorded copy whatever its revision is, as after a restore to a time before the copy.</summary>
+    /// <summary>
+    /// Whether the target lacks the copied items even if its revision is high enough, as after a point-in-time restore to before the copy.
+    /// </summary>
     public bool IsCopyDiscarded { get; init; }
 
     public bool IsTargetEmpty { get; init; }

@@ -16,7 +16,7 @@ namespace Mosaik.Collections.Protocol.Sync;
 /// </summary>
 /// <remarks>
 /// The item order is verified, so that chunks of different snapshots are not combined. If the entry buffer overflows, a second catch-up
-/// fetches the entries that follow the snapshot from the leader. <c>IsExtended</c> is true for .NET members and false for Rust members.
+/// fetches the entries that follow the snapshot from the leader. Only .NET members support the protocol extensions; Rust members do not.
 /// </remarks>
 internal sealed partial class SnapshotCatchUp : CatchUp
 {
@@ -79,8 +79,8 @@ internal sealed partial class SnapshotCatchUp : CatchUp
             return;
         if (_fetched is not null)
         {
-            // The result can be ignored. TryFinish fails only if a buffered entry conflicts with the voter configuration, and groups that
-            // merge have no voter configuration.
+            // The result can be ignored: installation fails only if a buffered entry conflicts with the voter configuration, and groups
+            // that merge have no voter configuration.
             _ = TryFinish();
             return;
         }
@@ -187,7 +187,6 @@ internal sealed partial class SnapshotCatchUp : CatchUp
         return true;
     }
 
-    /// <summary>Whether the buffer holds all entries that follow a snapshot.</summary>
     private bool IsBufferedAfter(LogCursor lastIncluded) => lastIncluded.Index >= Buffered.Target.Index;
 
     /// <summary>

@@ -33,10 +33,7 @@ internal abstract record SnapshotMessage
         Unavailable = 4,
     }
 
-    /// <summary>
-    /// Decodes a state sync message, without the connection's leading frame tag. Returns null if the message is malformed.
-    /// <paramref name="isExtended"/> is true if the sender supports the .NET protocol extensions.
-    /// </summary>
+    /// <summary>Decodes a state sync message that has no leading frame tag. Returns null if the message is malformed.</summary>
     public static SnapshotMessage? Read(ReadOnlyMemory<byte> message, bool isExtended)
     {
         var reader = new PostcardReader(message.Span);
@@ -96,7 +93,6 @@ internal abstract record SnapshotMessage
         return RaftFrames.Seal(frame, ref writer);
     }
 
-    /// <summary>Encodes a chunk, copying the items' stored bytes.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)] // a node sends many items before tiered compilation would optimize this
     public static SharedFrame ChunkFrame(LogCursor lastIncluded, int offset, ItemRange items)
     {
@@ -133,7 +129,7 @@ internal abstract record SnapshotMessage
         writer.WriteBytes(value.Span);
     }
 
-    /// <summary>Reads a request. Peers without the .NET protocol extensions, such as Rust nodes, send requests that have no fields.</summary>
+    /// <summary>Peers without the .NET protocol extensions, such as Rust nodes, send requests that have no fields.</summary>
     private static Request? ReadRequest(scoped ref PostcardReader reader, bool isExtended)
     {
         if (!isExtended || reader.IsAtEnd)

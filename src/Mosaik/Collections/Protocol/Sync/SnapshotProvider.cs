@@ -10,8 +10,8 @@ namespace Mosaik.Collections.Protocol.Sync;
 
 /// <summary>
 /// Serves a collection's state to lagging members. If possible, the leader resends only the missing log entries. Otherwise, it appends the
-/// member's request to the log, so that every member takes a snapshot at the same index and offers it. <c>IsExtended</c> is true for .NET
-/// members and false for Rust members.
+/// member's request to the log, so that every member takes a snapshot at the same index and offers it. Only .NET members support the
+/// protocol extensions; Rust members do not.
 /// </summary>
 internal sealed class SnapshotProvider(ISyncHost host, Replica replica, SnapshotSyncOptions options) : SyncProvider
 {

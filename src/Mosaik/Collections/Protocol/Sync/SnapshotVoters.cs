@@ -13,7 +13,6 @@ internal sealed class SnapshotVoters(LogIndex index, ReadOnlyMemory<byte> entry)
     public static SnapshotVoters? Of((LogIndex Index, ConfigEntry Entry)? config) =>
         config is { } known ? new SnapshotVoters(known.Index, known.Entry.Encode()) : null;
 
-    /// <summary>Decodes the output of <see cref="Encode"/>.</summary>
     public static bool TryRead(ReadOnlySpan<byte> bytes, out SnapshotVoters? config)
     {
         var reader = new PostcardReader(bytes);
