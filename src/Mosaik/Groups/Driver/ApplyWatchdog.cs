@@ -13,7 +13,6 @@ namespace Mosaik.Groups.Driver;
 /// </remarks>
 internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId group) : IDisposable
 {
-    /// <summary>A batch that takes longer than this to apply is logged.</summary>
     public static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
@@ -54,7 +53,6 @@ internal sealed class ApplyWatchdog(TimeProvider time, ILogger logger, GroupId g
         }
     }
 
-    /// <summary>Stops timing, because the batch has been applied.</summary>
     public void End()
     {
         lock (_lock)

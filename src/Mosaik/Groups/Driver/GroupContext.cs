@@ -84,7 +84,6 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
     /// <summary>A description of the group for operators who inspect its directory.</summary>
     public string Label { get; init; } = "";
 
-    /// <summary>The statistics that the node reports to monitoring tools.</summary>
     public GroupStatistics Statistics { get; } = new(node, definition.Id, options.Collection is { IsReported: false } ? null : definition.Id.Name);
 
     /// <summary>A callback that runs on the loop before the state machine is first used.</summary>
@@ -98,10 +97,8 @@ internal sealed partial class GroupContext(GroupsContext node, GroupKey key, Gro
 
     public ApplyWatchdog ApplyWatchdog { get; } = new(node.TimeProvider, node.Logger, definition.Id);
 
-    /// <summary>Whether the state machine requires peers to support the .NET extensions.</summary>
     public bool RequiresExtendedPeers { get; init; }
 
-    /// <summary>Whether state sync messages are retained after they have been handled.</summary>
     public bool RetainsSyncMessages { get; set; } = true;
 
     /// <summary>Whether the safety mode requires a quorum of voters, so that peers must announce their role and incarnation.</summary>

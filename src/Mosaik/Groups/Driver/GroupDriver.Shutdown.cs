@@ -179,7 +179,6 @@ internal sealed partial class GroupDriver
         }
     }
 
-    /// <summary>Completes everything that still waits for the stopped group.</summary>
     private void CompleteWaiters(Exception? cause)
     {
         var error = Terminated(cause);

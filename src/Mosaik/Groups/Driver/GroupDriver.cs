@@ -85,13 +85,11 @@ internal sealed partial class GroupDriver : IBondObserver
 
     public GroupId GroupId => _context.GroupId;
 
-    /// <summary>The options that this node was configured with.</summary>
     public GroupOptions Options => _context.Options;
 
     /// <summary>The event loop. State owned by the loop may be accessed only during a step.</summary>
     public GroupLoop Loop => _loop;
 
-    /// <summary>The queue of application calls.</summary>
     public CallQueue Calls => _calls.Queue;
 
     public ObservedValue<GroupStatus> Status => _publisher.Status;
@@ -256,7 +254,7 @@ internal sealed partial class GroupDriver : IBondObserver
         _core.Advance(_context.Now, _batches.Current);
     }
 
-    /// <summary>Carries out the effects of a step. Returns whether more work is ready.</summary>
+    /// <summary>Applies the effects of a step. Returns whether more work is ready.</summary>
     private bool Finish(RaftEffects batch)
     {
         _loop.Enter();
@@ -309,8 +307,8 @@ internal sealed partial class GroupDriver : IBondObserver
     }
 
     /// <summary>
-    /// Reports pulses (heartbeats shared by all groups on a connection) to the core of an idle group. Pulses do not wake the loop, so they
-    /// are polled whenever another event wakes it.
+    /// Reports shared heartbeats to the core of an idle group. Shared heartbeats do not wake the loop, so they are polled whenever another
+    /// event wakes it.
     /// </summary>
     private void PollPulses()
     {
@@ -322,9 +320,9 @@ internal sealed partial class GroupDriver : IBondObserver
                 _core.OnPulse(bond.PeerId, CoveredBy(pulse.HeardAt), CoveredBy(pulse.AcknowledgedAt), _context.Now, _batches.Current);
         }
 
-        // Measure timeouts from when the next pulse is due, rather than from the last pulse. Otherwise an idle group would time out after a
-        // shorter outage than a busy group.
-        TimeSpan CoveredBy(TimeSpan pulse) => new(Math.Min((pulse + _parts.Settings.HeartbeatInterval).Ticks, _context.Now.Ticks));
+        // Measure timeouts from when the next heartbeat is due, rather than from the last one. Otherwise an idle group would time out after
+        // a shorter outage than a busy group.
+        TimeSpan CoveredBy(TimeSpan receivedAt) => new(Math.Min((receivedAt + _parts.Settings.HeartbeatInterval).Ticks, _context.Now.Ticks));
     }
 
     private void ProcessCatalogChanges()

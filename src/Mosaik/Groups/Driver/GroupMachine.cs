@@ -61,7 +61,6 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     /// <summary>The group's event loop. This property and the next four are set when the state machine is attached to a group.</summary>
     public GroupLoop? Loop { get; set; }
 
-    /// <summary>The watchdog that logs commands that take too long to apply.</summary>
     public ApplyWatchdog? Watchdog
     {
         get;
@@ -317,10 +316,8 @@ internal class GroupMachine<TCommand, TQuery, TResult> : IRaftMachine
     private protected virtual void Apply(ReadOnlySpan<TCommand> commands, ReadOnlySpan<ReadOnlyMemory<byte>> entries, int offset, in ApplyContext context) =>
         Machine.ApplyBatch(commands, context);
 
-    /// <summary>The state machine's reply to the command at an offset in the batch.</summary>
     private protected virtual object? ReplyTo(int offset) => null;
 
-    /// <summary>Called after the whole batch has been applied.</summary>
     private protected virtual void EndBatch(int count, ulong first, LogRange? awaited)
     {
         // Overridden for state machines that return replies.

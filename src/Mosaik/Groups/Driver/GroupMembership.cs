@@ -19,7 +19,7 @@ namespace Mosaik.Groups.Driver;
 /// calls and the published status are kept. Used only on the group's event loop.</para> <para>A restart has four possible causes. The node
 /// finds that the group exists under another id. A suspension that prevented opening the directory is lifted. Data stored under
 /// <c>Safety.Available</c> (a seed) is converted to <c>Safety.Majority</c>. Or the local history (the log since the last bootstrap, restore
-/// or recovery) yields to a different history, that is, is discarded in favor of it.</para>
+/// or recovery) is discarded in favor of a different history.</para>
 /// </remarks>
 /// <param name="context">The group's context.</param>
 /// <param name="listing">The group's registration on this node.</param>
@@ -50,8 +50,8 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     private bool _hasStarted;
     private HistoryConflict? _reported;
 
-    // _yield is the latest decision to discard the local history, and is kept until the node is online again. _mustSetAside is true until
-    // the files of the discarded history have been renamed.
+    // _discard is the latest decision to discard the local history, and is kept until the node is online again. _mustArchiveFiles is true
+    // until the files of the discarded history have been renamed.
     private HistoryYield? _yield;
     private bool _mustSetAside;
 
@@ -71,13 +71,11 @@ internal sealed class GroupMembership(GroupContext context, GroupListing listing
     /// <summary>Why the node is suspended from the group, or null if it participates.</summary>
     public GroupSuspension? Suspension { get; private set; }
 
-    /// <summary>Whether the member must be restarted.</summary>
     public bool MustRestart { get; private set; }
 
     /// <summary>Whether the voter may campaign with an empty log.</summary>
     public bool MayBootstrap => _definition.Bootstrap?.Permit is not (BootstrapPermit.Wait or BootstrapPermit.Refuse);
 
-    /// <summary>When <see cref="Advance"/> has to be called again.</summary>
     public TimeSpan NextDeadline => Restoring is not null ? TimeSpan.MaxValue
         : _fault is not null && !isLeaving() && _retry.Deadline < _definition.NextDeadline ? _retry.Deadline : _definition.NextDeadline;
 

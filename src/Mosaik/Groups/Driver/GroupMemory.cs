@@ -84,7 +84,6 @@ internal sealed class GroupMemory
             (_bytes, _isCounted) = (bytes, true);
         }
 
-        /// <summary>Releases the share after the group has stopped.</summary>
         public void Release()
         {
             Interlocked.Add(ref memory._tailBytes, -_bytes);

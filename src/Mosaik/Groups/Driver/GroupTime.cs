@@ -16,7 +16,7 @@ internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
     /// <summary>The timestamp of the last applied command.</summary>
     public DateTimeOffset Current => DateTimeOffset.FromUnixTimeMilliseconds(_clock.Time);
 
-    /// <summary>This node's own Unix time in milliseconds.</summary>
+    /// <summary>The Unix time in milliseconds according to this node's clock.</summary>
     public long LocalTime => node.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>The Unix time in milliseconds according to a quorum's clocks.</summary>
@@ -40,7 +40,7 @@ internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
         {
             var wall = WallTime;
             if (node.Policy.ApplicationTime is not null)
-                return Math.Max(wall, _clock.Time); // the replicated clock must stand still while the test's clock does
+                return Math.Max(wall, _clock.Time); // the replicated clock must not advance while the test's clock is paused
             lock (_lock)
                 return _clock.NextStamp(wall, node.Now);
         }
@@ -52,7 +52,6 @@ internal sealed class GroupTime(GroupsContext node, bool followsCalendar)
     /// <summary>Whether an entry's timestamp changes <see cref="Current"/>.</summary>
     public bool IsChangedBy(ReadOnlySpan<byte> entry, out long stamp) => AgreedClock.TryRead(ref entry, out stamp) && stamp > _clock.Time;
 
-    /// <summary>Passes new samples to <see cref="QuorumClock.Update"/>.</summary>
     public (bool HasQuorum, bool NeedsRewind) Update(long own, bool isVoter, ClockSample[] peers, int voters, int level)
     {
         lock (_lock)

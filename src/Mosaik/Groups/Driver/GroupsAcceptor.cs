@@ -25,7 +25,7 @@ internal sealed class GroupsAcceptor(GroupsContext context, NetworkGroups groups
         var keepLink = false;
         try
         {
-            var (code, group) = await DispatchAsync(link, payload, caller!).ConfigureAwait(false); // CheckCaller has found the peer entry
+            var (code, group) = await DispatchAsync(link, payload, caller!).ConfigureAwait(false); // ValidateInitiator has found the peer entry
             keepLink = code is null;
             if (code is { } refusal)
             {

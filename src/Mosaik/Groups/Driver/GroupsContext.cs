@@ -42,7 +42,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>The safety mode of groups and collections whose options do not specify one.</summary>
     public Safety DefaultSafety { get; init; } = Safety.Available;
 
-    /// <summary>The zone and the name that this node tells the other members of its groups. Each is null if it is unknown or not shared.</summary>
+    /// <summary>The zone and name that this node announces to other members. Each is null if it is unknown or not shared.</summary>
     public (string? Zone, string? Name) Profile { get; init; }
 
     /// <inheritdoc cref="NetworkOptions.ClusterId"/>
@@ -72,7 +72,7 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Rate-limits clock warnings across groups, because every group detects the same skew.</summary>
     public LogLimiter ClockWarnings { get; } = new(discovery.Driver.TimeProvider, TimeSpan.FromMinutes(1));
 
-    /// <summary>The level of the messages that say that a group is waiting for other replicas to start.</summary>
+    /// <summary>The log level for messages about a group that is waiting for other replicas to start.</summary>
     public LogLevel WaitingLogLevel => Discovery.Driver.Node.WaitingLogLevel;
 
     /// <summary>Makes this node known to peers that do not know it.</summary>
@@ -81,7 +81,6 @@ internal sealed class GroupsContext(NetworkDiscovery discovery, ILogger logger) 
     /// <summary>Sends the trace context of commands to other members; null if that is disabled.</summary>
     public TraceRecordSender? Traces { get; set; }
 
-    /// <summary>Whether the round-trip time to a peer exceeds the configured limit.</summary>
     public bool ExceedsMaxRtt(PeerId peer, TimeSpan? rtt) =>
         (MaxRtt is { } limit && rtt > limit) || !Discovery.Catalog.State.PassesMaxRtt(peer);
 }

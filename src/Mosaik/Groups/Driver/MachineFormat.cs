@@ -13,7 +13,6 @@ internal static class MachineFormat
     public static DatumFormat Of<TCommand, TQuery, TResult>(IStateMachine<TCommand, TQuery, TResult> machine, DatumFormat format) =>
         !format.IsPostcard && (NeedsDefaultCodec(machine.CommandCodec) || NeedsDefaultCodec(machine.QueryCodec) || NeedsDefaultCodec(machine.ResultCodec)) ? format : DatumFormat.Postcard;
 
-    /// <summary>Returns the default codec for a type that has no custom codec.</summary>
     public static IDatumCodec<T> CodecOf<T>(DatumFormat format) =>
         format.IsPostcard || typeof(T) == typeof(Unit) ? new PostcardDatumCodec<T>() : new ReadBackCodec<T>(format.GetCodec<T>());
 

@@ -2,7 +2,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Driver;
 
-/// <summary>The rules that the .NET host selects for all groups of a node. The default instance changes nothing.</summary>
+/// <summary>Settings that the .NET host applies to all groups of a node. The default instance leaves all behavior unchanged.</summary>
 internal sealed record NodePolicy
 {
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromMilliseconds(25);
@@ -26,7 +26,7 @@ internal sealed record NodePolicy
 
     /// <summary>
     /// A test's clock for TTLs, delays and schedules, or null to use the node's clock. Elections, leases and timeouts never use this clock,
-    /// because they must progress while the test holds the clock still.
+    /// because they must progress while the test's clock is paused.
     /// </summary>
     public TimeProvider? ApplicationTime { get; init => (field, _epoch) = (value, value?.GetTimestamp() ?? 0); }
 

@@ -18,7 +18,6 @@ internal sealed class RejoinTimer(GroupContext context)
 
     public TimeSpan Deadline { get; private set; }
 
-    /// <summary>Schedules the next attempt after a fault or a failed attempt.</summary>
     public void Schedule()
     {
         if (context.Now - Deadline > HealthyAfter)

@@ -11,7 +11,6 @@ namespace Mosaik.Groups;
 /// <param name="before">The previous segment, from which the block size is estimated.</param>
 internal sealed class LogSegment(LogSegment? before)
 {
-    /// <summary>The number of entries per segment.</summary>
     public const int Length = 256;
 
     // Larger entries are not copied. This keeps blocks out of the large object heap, which only a full garbage collection frees.
@@ -85,8 +84,8 @@ internal sealed class LogSegment(LogSegment? before)
         Reallocate(BlockLength, BlockLength);
     }
 
-    /// <summary>Releases the memory of the pruned large entries in all slots below <paramref name="before"/>.</summary>
-    public void ReleasePrefix(int before) => _large?.AsSpan(0, before).Clear();
+    /// <summary>Releases the memory of the pruned large entries in all slots below <paramref name="endSlot"/>.</summary>
+    public void ReleasePrefix(int endSlot) => _large?.AsSpan(0, endSlot).Clear();
 
     private static byte[] NewBlock(int length) =>
         GC.AllocateUninitializedArray<byte>(Math.Clamp(length, MinBlockBytes, Length * MaxCopiedBytes));

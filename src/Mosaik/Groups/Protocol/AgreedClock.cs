@@ -52,7 +52,6 @@ internal sealed class AgreedClock
     /// <summary>Whether <see cref="RewindLevel"/> is active.</summary>
     public bool MayRewind { get; set; }
 
-    /// <summary>Returns a timestamp without its rewind flag.</summary>
     public static long TimeOf(long timestamp) => timestamp & ~RewindFlag;
 
     /// <summary>Reads the timestamp at the start of an entry, and advances past it.</summary>
@@ -124,7 +123,6 @@ internal sealed class AgreedClock
 
     public void Reset() => (Time, _lowerBound, _lowerBoundAt, _aheadSince, _farAheadSince) = (0, 0, null, null, null);
 
-    /// <summary>Serializes the time for a snapshot.</summary>
     public ReadOnlyMemory<byte> Save()
     {
         var saved = new byte[Length];

@@ -11,7 +11,6 @@ namespace Mosaik.Groups.Protocol;
 /// </remarks>
 internal sealed class BatchPacer
 {
-    /// <summary>The longest time commands are held back.</summary>
     public static readonly TimeSpan MaxDelay = TimeSpan.FromMilliseconds(1);
 
     private LogIndex _last;

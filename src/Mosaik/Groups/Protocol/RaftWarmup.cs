@@ -52,7 +52,6 @@ internal sealed class RaftWarmup
         Deliver();
     }
 
-    /// <summary>Delivers messages until none are left.</summary>
     private void Deliver()
     {
         bool isQuiet;

@@ -16,7 +16,6 @@ internal sealed class UncommittedFeeds
     private readonly Queue<(LogIndex End, int Commands, long Bytes)> _appended = new();
     private (PeerId? Leader, Term Term) _leaderTerm;
 
-    /// <summary>Records that the commands of a call have been appended.</summary>
     public void Appended(LogIndex end, int commands, long bytes) => _appended.Enqueue((end, commands, bytes));
 
     /// <summary>Removes the commands that are no longer in flight.</summary>

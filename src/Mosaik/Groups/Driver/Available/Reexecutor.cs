@@ -20,8 +20,8 @@ internal sealed class Reexecutor<TCommand, TQuery, TResult>(GroupDriver driver, 
 
     private readonly GroupContext _context = driver.Context;
 
-    // The number of commands processed, and how many of them were skipped. _done is the confirmed progress. _submitted is the value that
-    // _done will have once the in-flight batch has been executed.
+    // The number of commands processed, and how many of them were skipped. _confirmedProgress takes the value of _submittedProgress once
+    // the in-flight batch has been executed.
     private (int Count, int Skipped) _done, _submitted;
 
     // True at the start and after an unsuccessful batch. This node may have been offline, so other members may have re-executed many of the

@@ -80,15 +80,12 @@ internal sealed partial class BondConnection
 
     public Link Link => _link;
 
-    /// <summary>The public handle of this bond.</summary>
     public Bond Handle { get; }
 
     /// <summary>The timestamp of the last read, on the node's clock.</summary>
     public long LastReadAt => _link.Receiver.LastReadAt;
 
-    /// <summary>
-    /// When this node last received either data on this bond or a pulse (a heartbeat shared by all bonds on the same connection).
-    /// </summary>
+    /// <summary>When this node last received data on this bond or a shared heartbeat on the underlying connection.</summary>
     public TimeSpan LastHeardAt => _context.Node.TimeOf(LastReadAt) is var read && Pulse?.HeardAt > read ? Pulse.HeardAt : read;
 
     /// <summary>The extension block of the peer's handshake, or null if the peer does not support the .NET extensions.</summary>
@@ -120,13 +117,12 @@ internal sealed partial class BondConnection
     /// <inheritdoc cref="IBondHeartbeat.Pulse"/>
     public Pulse? Pulse => _heartbeat.Pulse;
 
-    /// <summary>Whether a pulse would be sent without delay on this bond.</summary>
+    /// <summary>Whether a shared heartbeat would be sent without delay on this bond.</summary>
     public bool CanSendPulse => IsIdle && _link.Connection.CloseInfo is null;
 
     /// <summary>Whether reading is paused because the group's loop has not drained the inbox.</summary>
     public bool IsReadPaused => _inbox.IsAtCapacity;
 
-    /// <summary>Whether the send queue is empty.</summary>
     public bool IsIdle => _queue.IsEmpty;
 
     /// <summary>Whether both ends support the .NET extensions and the last received message was a Raft message.</summary>
@@ -146,7 +142,6 @@ internal sealed partial class BondConnection
     /// <summary>Returns whether a large message has made progress in either direction since the last call.</summary>
     public bool TakeProgress() => _progress.ReadAndReset();
 
-    /// <summary>Queues a frame and wakes the writer.</summary>
     public void Send(SharedFrame frame, FrameKind kind)
     {
         Enqueue(frame, kind);
@@ -193,14 +188,13 @@ internal sealed partial class BondConnection
         }
     }
 
-    /// <summary>Sends a pulse for the shared connection. A pulse does not count as activity on this bond.</summary>
+    /// <summary>Sends the heartbeat of the shared connection, which does not count as activity on this bond.</summary>
     public void SendPulse(SharedFrame frame)
     {
         if (_queue.Add(frame, FrameKind.Message) == BondQueue.Result.Queued)
             Flush();
     }
 
-    /// <summary>Replaces the peer entry if <paramref name="entry"/> is newer.</summary>
     public void UpdatePeerEntry(SignedPeerEntry entry)
     {
         if (entry.Version.IsNewerThan(Peer.Version))

@@ -10,7 +10,6 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// </summary>
 internal sealed class BondInbox(GroupContext context)
 {
-    /// <summary>The maximum number of queued messages.</summary>
     internal const int Capacity = 1024;
 
     /// <summary>Above this total size, reading pauses until the loop has caught up.</summary>

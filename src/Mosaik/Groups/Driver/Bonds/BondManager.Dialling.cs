@@ -193,7 +193,7 @@ internal sealed partial class BondManager
             return;
         }
 
-        Register(new BondConnection(_context, this, link, number, entry!, response.Extension), response.Entries); // isWanted implies an entry
+        Register(new BondConnection(_context, this, link, number, entry!, response.Extension), response.Entries); // isAccepted implies an entry
     }
 
     /// <param name="Link">The link of a handshake that succeeded.</param>

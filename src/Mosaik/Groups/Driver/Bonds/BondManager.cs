@@ -63,7 +63,6 @@ internal sealed partial class BondManager : IBondOwner
     /// <summary>An immutable snapshot of all bonds, ordered by peer id.</summary>
     public ReadOnlySpan<BondConnection> All => _bonds.All;
 
-    /// <summary>Whether any bond has a message in its inbox.</summary>
     public bool HasMessages
     {
         get
@@ -159,7 +158,6 @@ internal sealed partial class BondManager : IBondOwner
         }
     }
 
-    /// <summary>Publishes the removal of closed bonds. Called at the end of each loop iteration.</summary>
     public void PublishClosed() => _bonds.PublishClosed();
 
     public void Terminate(Exception error) => _bonds.Terminate(error);
@@ -309,7 +307,6 @@ internal sealed partial class BondManager : IBondOwner
         return entries;
     }
 
-    /// <summary>The extension block that this node sends in a handshake request or response.</summary>
     private BondExtension? OwnExtension()
     {
         var capabilities = BondExtension.TrailingTlvs | (_context.RequiresQuorum ? BondExtension.SupportsBootstrapQuorum : 0)

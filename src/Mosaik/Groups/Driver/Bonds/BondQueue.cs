@@ -27,7 +27,6 @@ internal sealed class BondQueue(bool isExtended = true)
     /// <summary>The result of adding a frame.</summary>
     internal enum Result
     {
-        /// <summary>The frame will be written.</summary>
         Queued,
 
         /// <summary>The frame has log entries and was dropped because of the soft limit.</summary>
@@ -36,7 +35,6 @@ internal sealed class BondQueue(bool isExtended = true)
         /// <summary>The queue has reached a hard limit.</summary>
         Full,
 
-        /// <summary>The bond is closed.</summary>
         Closed,
     }
 

@@ -11,7 +11,6 @@ internal static class BondSecrets
 {
     private static ReadOnlySpan<byte> BondIdLabel => "mosaik.group.bond.id"u8;
 
-    /// <summary>The secret both ends of a link share for a group.</summary>
     public static UniqueId Export(Link link, GroupId group) => Export(link, group.AsSpan());
 
     /// <summary>The id of a bond. Both ends derive the same value, and it is never sent.</summary>

@@ -18,7 +18,6 @@ internal sealed class LocalTicketCheck(GroupContext context, TaskSet tasks, Acti
     /// <summary>When the tickets must be validated again.</summary>
     public Expiration Expires { get; private set; }
 
-    /// <summary>Starts validating the current local peer entry.</summary>
     public void Evaluate()
     {
         Invariant.Holds(context.Loop.IsCurrent);

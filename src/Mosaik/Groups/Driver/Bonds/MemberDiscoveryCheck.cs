@@ -15,7 +15,6 @@ internal sealed class MemberDiscoveryCheck(GroupContext context)
     /// <summary>When to check again if no event wakes the loop earlier.</summary>
     public TimeSpan? NextDeadline { get; private set; }
 
-    /// <summary>Cancels the deadline until the next call of <see cref="IsComplete"/>.</summary>
     public void Pause() => NextDeadline = null;
 
     /// <summary>Returns whether the catalog lists all members. If not, the loop is woken when the result may have changed.</summary>

@@ -12,7 +12,6 @@ namespace Mosaik.Groups.Driver.Bonds;
 /// </summary>
 internal sealed class SentPeerEntries
 {
-    /// <summary>Peer entries up to this size are always sent.</summary>
     internal const int SmallBytes = 1024;
 
     private readonly ConditionalWeakTable<SharedConnection, Dictionary<PeerId, PeerVersion>> _sent = [];

@@ -46,8 +46,8 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     }
 
     /// <summary>
-    /// Returns whether a call can be dequeued now. Passing true for <paramref name="isHeld"/> pauses commands until the loop passes false:
-    /// calls with commands stay queued, and adding such a call does not wake the loop.
+    /// Returns whether a call can be dequeued now. While <paramref name="isHeld"/> is true, calls with commands stay queued, and adding
+    /// such a call does not wake the loop.
     /// </summary>
     public bool HasWork(bool isHeld)
     {
@@ -83,7 +83,7 @@ internal sealed class CallQueue(int maxCommands, Action wake)
     /// <summary>Limits the bytes in flight to this member's share, because all members may write at the same time.</summary>
     public void SetPeerCount(int peers) => Volatile.Write(ref _maxBytes, Math.Clamp(MaxGroupBytes / (peers + 1), MinBytes, MaxBytes));
 
-    /// <summary>Adds a call, or fails it if the queue is sealed or closed.</summary>
+    /// <summary>Adds a call, or fails it if the queue no longer accepts calls.</summary>
     public void Add(GroupCall call)
     {
         Exception? closed;
@@ -102,7 +102,6 @@ internal sealed class CallQueue(int maxCommands, Action wake)
             wake();
     }
 
-    /// <summary>Dequeues calls as long as their commands fit within the limits.</summary>
     public void Take(List<GroupCall> taken, int maxCalls, bool isHeld)
     {
         lock (_lock)
@@ -154,7 +153,6 @@ internal sealed class CallQueue(int maxCommands, Action wake)
             call.Fail(error(OutcomeOf(call)));
     }
 
-    /// <summary>The outcome of a call that never left the queue.</summary>
     private static OfflineOutcome? OutcomeOf(GroupCall call) => call.CommandCount > 0 ? OfflineOutcome.NotSubmitted : null;
 
     private bool CanDequeue(GroupCall call) => call.CommandCount == 0 || (!_isHeld && HasCapacity(call));

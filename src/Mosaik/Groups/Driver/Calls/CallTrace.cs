@@ -15,7 +15,6 @@ internal sealed class CallTrace
 
     private CallTrace(Activity span) => _span = span;
 
-    /// <summary>The parent context for child spans.</summary>
     public ActivityContext Context => _span.Context;
 
     /// <summary>Starts a child of the caller's span. Returns null if no listener samples it.</summary>
@@ -28,7 +27,6 @@ internal sealed class CallTrace
         return new CallTrace(span);
     }
 
-    /// <summary>Tags the span with the log position of the commands.</summary>
     public void SetPosition(LogRange range, Term term) => _span
         .SetTag("mosaik.term", (long)term.Value)
         .SetTag("mosaik.index.first", (long)range.Start.Value)

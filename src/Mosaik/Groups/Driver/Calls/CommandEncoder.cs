@@ -20,7 +20,6 @@ internal static class CommandEncoder
     [ThreadStatic]
     private static ArrayBufferWriter<byte>? Scratch;
 
-    /// <summary>A placeholder for the leader's timestamp.</summary>
     private static ReadOnlySpan<byte> NoTime => [0, 0, 0, 0, 0, 0, 0, 0];
 
     /// <param name="codec">The codec of the commands.</param>

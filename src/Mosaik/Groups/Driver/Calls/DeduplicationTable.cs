@@ -24,7 +24,6 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
         return _applied.TryAdd(id);
     }
 
-    /// <summary>Whether the table has the id of an applied call.</summary>
     public bool Contains(UniqueId id)
     {
         Invariant.Holds(loop.IsCurrent);
@@ -50,7 +49,6 @@ internal sealed class DeduplicationTable(int capacity, GroupLoop loop)
         }
     }
 
-    /// <summary>Unregisters a caller.</summary>
     public void RemoveWaiter(DeduplicatedCall call)
     {
         lock (_lock)

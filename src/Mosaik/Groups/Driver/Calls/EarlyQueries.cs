@@ -9,7 +9,6 @@ internal sealed class EarlyQueries(GroupOptions options, GroupLoop loop)
 {
     private readonly Queue<(GroupCall Call, TimeSpan Deadline)> _waiting = new();
 
-    /// <summary>When the oldest query times out.</summary>
     public TimeSpan NextDeadline => _waiting.TryPeek(out var first) ? TimeMath.Max(first.Deadline, loop.TimeoutsStartAt + LongestWait) : TimeSpan.MaxValue;
 
     /// <summary>How long a query may be deferred: the time that a lone node needs to become leader, plus the query timeout.</summary>
@@ -31,14 +30,12 @@ internal sealed class EarlyQueries(GroupOptions options, GroupLoop loop)
             early.Call.Begin(driver);
     }
 
-    /// <summary>Fails the queries that have timed out.</summary>
     public void Expire(TimeSpan now)
     {
         while (NextDeadline <= now)
             _waiting.Dequeue().Call.FailWithTimeout();
     }
 
-    /// <summary>Fails all waiting queries, because the group has stopped.</summary>
     public void Fail(Exception error)
     {
         while (_waiting.TryDequeue(out var early))

@@ -9,7 +9,6 @@ internal abstract class GroupCall
 {
     public virtual int CommandCount => 0;
 
-    /// <summary>The total size of the call's commands.</summary>
     public virtual long CommandBytes => 0;
 
     /// <summary>

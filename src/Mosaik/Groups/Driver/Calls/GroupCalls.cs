@@ -39,7 +39,6 @@ internal sealed class GroupCalls
         Queue = new CallQueue(context.Options.CommandQueueCapacity, context.Loop.Wake);
     }
 
-    /// <summary>The queue to which handles add their calls.</summary>
     public CallQueue Queue { get; }
 
     private bool CanResubmit => _redirected.Count > 0 && !_core.HoldsCalls;
@@ -81,7 +80,8 @@ internal sealed class GroupCalls
     /// <summary>Returns whether a call can be started or retried now.</summary>
     public bool HasWork(bool isHeld)
     {
-        // A leader with at most one caller rarely gets a command during a round, so such a command wakes the loop instead of a timer.
+        // A leader with at most one caller rarely receives a command while a batch is in flight. It therefore sets no pacing timer, and
+        // lets a new command wake the loop.
         _isHeld = isHeld && (_core.Role != RaftRole.Leader || _pending.Count > 1 || Queue.HasPendingCommand);
         return Queue.HasWork(_isHeld) || _retrier.HasWork || CanResubmit;
     }

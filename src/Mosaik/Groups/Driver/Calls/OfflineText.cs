@@ -33,7 +33,6 @@ internal static class OfflineText
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, null),
     };
 
-    /// <summary>Describes what happened to the commands, as a complete sentence.</summary>
     public static string Of(OfflineOutcome outcome, OfflineReason reason) => outcome switch
     {
         OfflineOutcome.NotSubmitted when reason is OfflineReason.Diverged or OfflineReason.TooLarge => "Nothing was submitted.",

@@ -14,7 +14,6 @@ internal sealed class RecentReplies
     // that map to the same slot.
     private readonly uint[] _slots = new uint[Capacity];
 
-    /// <summary>Records the replies to consecutive commands.</summary>
     public void Add(ulong firstIndex, ReadOnlySpan<bool> replies)
     {
         foreach (var reply in replies)

@@ -102,7 +102,7 @@ internal sealed partial class ClockSampler(GroupContext context, IFollowsCalenda
         }
     }
 
-    /// <summary>Ends a finding in the status, which would otherwise remain until the event that reported it has aged.</summary>
+    /// <summary>Clears a reported clock problem from the node's status, where it would otherwise remain until its event expires.</summary>
     private void ReportCorrection(ref bool isReported, UniqueId? subject)
     {
         if (isReported)

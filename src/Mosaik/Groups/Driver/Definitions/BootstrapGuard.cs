@@ -30,7 +30,6 @@ internal sealed class BootstrapGuard(GroupContext context)
     private TimeSpan? _waitingSince;
     private bool _hasWarnedOfSilence;
 
-    /// <summary>When the decision must be evaluated again.</summary>
     public TimeSpan NextDeadline { get; private set; } = TimeSpan.MaxValue;
 
     // All groups of a node together poll at most a thousand times per second.
@@ -43,7 +42,7 @@ internal sealed class BootstrapGuard(GroupContext context)
     /// The last known members of a persisted <c>Safety.Available</c> group whose data would become this group's initial state (its seed).
     /// </param>
     /// <param name="bonds">The group's connections to other members.</param>
-    /// <param name="backup">What the backup means for the bootstrap, or null if the group may start empty.</param>
+    /// <param name="backup">Whether to wait for or restore a backup, or null if the group may start empty.</param>
     public BootstrapDecision Evaluate(Resolution group, List<GroupSighting> peers, IReadOnlyList<PeerId> formerMembers, BondManager bonds, BackupVerdict? backup)
     {
         var age = context.Now - _startedAt;

@@ -94,7 +94,7 @@ internal sealed class ClusterDriver(GroupsContext context) : IReadinessComponent
     /// <summary>Returns the ids that this node has or that its peers announce.</summary>
     public List<Guid> GetKnownIds() => [.. GetOwnIds(), .. context.Definitions.Peers.ClusterIds().SelectMany(static ids => ids)];
 
-    /// <summary>Adds the ids of the cluster whose backup this cluster continues.</summary>
+    /// <summary>Adds the cluster ids recorded in a restored backup.</summary>
     public void Adopt(IEnumerable<Guid> ids)
     {
         lock (_lock)

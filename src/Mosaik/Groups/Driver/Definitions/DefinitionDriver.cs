@@ -7,9 +7,9 @@ using Mosaik.Groups.Protocol.Raft;
 namespace Mosaik.Groups.Driver.Definitions;
 
 /// <summary>
-/// Determines which group this node joins for a definition (a group's name and configuration). Passes the groups with the same name that
-/// were found on disk or announced by peers (sightings) to the <see cref="DefinitionResolver"/>, and announces the result in the local peer
-/// entry. Used only on the group's event loop.
+/// Determines which group this node joins for a definition (a group's name and configuration). Passes the groups with the same name on disk
+/// and on peers to the <see cref="DefinitionResolver"/>, and announces the result in the local peer entry. Used only on the group's event
+/// loop.
 /// </summary>
 internal sealed class DefinitionDriver(GroupContext context, GroupListing listing)
 {
@@ -24,7 +24,6 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
     /// <summary>The groups with the same name in the data directory, or null until the directory has been scanned.</summary>
     public DirectoryScan? Scan { get; set; }
 
-    /// <summary>The group that the definition resolves to.</summary>
     public Resolution Resolution => _resolver.Current;
 
     /// <summary>The conflict with another definition or cluster; null if there is none.</summary>
@@ -42,7 +41,6 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
         new GroupSighting(definition.Id, definition.Safety, SightingFacts.None) { Description = definition.Description },
         (isStored ? SightingFacts.Opening : SightingFacts.None) | (options.Role == GroupRole.Learner ? SightingFacts.None : SightingFacts.Voter));
 
-    /// <summary>Returns whether the local member has bootstrapped and has log entries.</summary>
     public static LocalProgress ProgressOf(RaftCore core, GroupContext context) => !core.LogPosition.Index.IsZero ? LocalProgress.HasEntries
         : !context.RequiresQuorum && !core.Term.IsZero ? LocalProgress.Bootstrapped
         : LocalProgress.None;
@@ -135,7 +133,7 @@ internal sealed class DefinitionDriver(GroupContext context, GroupListing listin
         if (progress == LocalProgress.None && context.Options.Safety is Safety.MajorityProfile)
             _peers = _storedGroups.AddRemembered(_peers);
 
-        // A new replica with a secret must not start empty beside replicas that still have the collection without the secret.
+        // A new replica that has a collection secret must not start empty while other replicas still store the collection without a secret.
         if (progress == LocalProgress.None && context.Node.Policy.IsStrict && listing.Definition.FamilyWithoutSecret is { } family)
             _peers = [.. _peers, .. peers.Find(listing.Definition with { Family = family }, includeInferred: false)];
         var before = Resolution;

@@ -62,7 +62,6 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <summary>Returns the open group with the given id, or null.</summary>
     public GroupDriver? Find(GroupId id)
     {
         lock (_lock)
@@ -85,7 +84,6 @@ internal sealed class DefinitionRegistry(NetworkDiscovery discovery, TimeProvide
         }
     }
 
-    /// <summary>Announces the ids of the node's cluster.</summary>
     public void AnnounceCluster(IReadOnlyList<Guid> ids, bool isConfirmed)
     {
         lock (_lock)

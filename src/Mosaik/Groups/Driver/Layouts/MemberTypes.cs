@@ -14,7 +14,6 @@ internal sealed class MemberTypes
     /// <summary>Whether some member cannot read all commands.</summary>
     public bool HasGaps => Array.Exists(_members, static member => member.Gap is not null);
 
-    /// <summary>The ids of the tracked members.</summary>
     public PeerId[] Peers => _members is [_, ..] members ? Array.ConvertAll(members, static member => member.Peer) : [];
 
     /// <summary>

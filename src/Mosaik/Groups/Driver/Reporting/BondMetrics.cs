@@ -46,6 +46,5 @@ internal sealed class BondMetrics(Meter meter, TagList labels)
 
     public void Skipped() => _skipped.Add(1, labels);
 
-    /// <summary>Counts received peer entries that failed verification.</summary>
     public void EntriesRejected(int count) => _entriesRejected.Add(count, labels);
 }

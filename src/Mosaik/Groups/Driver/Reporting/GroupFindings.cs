@@ -2,12 +2,12 @@ using Mosaik.Diagnostics;
 
 namespace Mosaik.Groups.Driver.Reporting;
 
-/// <summary>Detects a member that cannot serve calls although its group may have a leader and a quorum.</summary>
+/// <summary>Diagnoses why a member cannot serve calls even though its group may have a leader and a quorum.</summary>
 internal static class GroupFindings
 {
     private static readonly TimeSpan MaxCommitTime = TimeSpan.FromSeconds(10);
 
-    /// <summary>Returns the most specific finding, or null. A stopped or suspended member has its own section in the status report.</summary>
+    /// <summary>Returns the most specific problem, or null. Stopped and suspended members are reported elsewhere.</summary>
     public static Finding? Find(GroupDriver group)
     {
         var (status, name) = (group.Status.Current, group.Statistics.SharedName);

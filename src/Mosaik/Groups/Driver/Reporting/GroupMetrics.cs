@@ -60,7 +60,6 @@ internal sealed class GroupMetrics
             "mosaik.groups.raft.members", null, "Total number of members, reported by the leader.");
     }
 
-    /// <summary>The labels that all time series of the group share.</summary>
     public TagList Labels => _labels;
 
     public BondMetrics Bonds { get; private set; }
@@ -84,7 +83,6 @@ internal sealed class GroupMetrics
         MetricsEndpoint.OnMembership(_ids.Network, _ids.Group, isMember: false);
     }
 
-    /// <summary>Relabels the metrics after the group id has changed.</summary>
     public void MoveTo(GroupId group)
     {
         Left();

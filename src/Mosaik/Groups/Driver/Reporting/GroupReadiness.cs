@@ -9,8 +9,8 @@ namespace Mosaik.Groups.Driver.Reporting;
 /// <summary>Collects the inputs of the <see cref="ReadinessRule"/> for one group, including the rule's earlier results. Thread-safe.</summary>
 internal sealed class GroupReadiness(GroupsContext context, GroupInstance group) : IReadinessComponent
 {
-    // The result for a group that a migration has sealed (made read-only), on a node that was rolled back. The node must stay ready,
-    // because the group is unsealed only after the rollback has reached all other replicas.
+    // The result for a group that a migration has sealed (made read-only), on a node whose deployment was rolled back. The node must stay
+    // ready, because the group is unsealed only after the rollback has reached all other replicas.
     private static readonly ComponentReadiness Sealed = new(
         ComponentState.AwaitingReplicas, "is sealed by a migration, and rejects writes until all its voters are connected and none declares that migration");
 

@@ -35,7 +35,6 @@ internal sealed class GroupStatistics(GroupsContext node, GroupId group, string?
     /// <summary>Why the group has terminated. It is set before the last status is published.</summary>
     public Exception? Failure { get; private set; }
 
-    /// <summary>The group id under which events are recorded.</summary>
     public GroupId Group { get; set; } = group;
 
     /// <summary>The number of sampled writes, and their total duration.</summary>

@@ -54,19 +54,14 @@ internal sealed record GroupStatus(RaftStatus Core)
     /// <summary>The number of times that the new leader differed from the previous one.</summary>
     public long LeaderChanges { get; private init; }
 
-    /// <summary>The number of times that this node has come online.</summary>
     public long TimesOnline { get; private init; }
 
-    /// <summary>The number of changes of the commit index.</summary>
     public long CommitChanges { get; private init; }
 
-    /// <summary>The number of decreases of the commit index.</summary>
     public long CommittedReverts { get; private init; }
 
-    /// <summary>The number of changes of the last log position.</summary>
     public long LogChanges { get; private init; }
 
-    /// <summary>The number of decreases of the last log index.</summary>
     public long LogReverts { get; private init; }
 
     /// <summary>Returns the next status with updated counters, or this instance if nothing has changed.</summary>

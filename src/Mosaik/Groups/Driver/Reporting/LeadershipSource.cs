@@ -10,7 +10,6 @@ internal sealed class LeadershipSource
     /// <summary>The token for the current term as leader, or an already canceled token if this node is not the leader.</summary>
     public CancellationToken Token => Volatile.Read(ref _current)?.Token ?? Cancelled;
 
-    /// <summary>Creates a new token when this node becomes the leader.</summary>
     public void Begin() => Volatile.Write(ref _current, new CancellationTokenSource());
 
     /// <summary>

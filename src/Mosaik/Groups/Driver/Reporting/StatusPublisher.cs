@@ -90,7 +90,6 @@ internal sealed class StatusPublisher
         Status.Publish(after);
     }
 
-    /// <summary>Publishes the final status after the group has stopped.</summary>
     public void Terminate(Exception error)
     {
         var last = Status.Current;

@@ -22,7 +22,6 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
     /// <inheritdoc cref="TraceCorrelator.NextDeadline"/>
     public TimeSpan NextDeadline => _correlator.NextDeadline;
 
-    /// <summary>Records when a batch of commands was applied.</summary>
     public void OnApplied(LogRange range, Term term, DateTimeOffset from, DateTimeOffset to)
     {
         Invariant.Holds(context.Loop.IsCurrent);
@@ -72,7 +71,6 @@ internal sealed class GroupTraces(GroupContext context, GroupBonds members, Func
         EmitSpans();
     }
 
-    /// <summary>Emits the remaining spans when the group stops.</summary>
     public void Flush()
     {
         _correlator.Flush();

@@ -9,7 +9,6 @@ namespace Mosaik.Groups.Driver.Traces;
 /// <summary>Queues trace context records for one peer, and sends them over a link that is closed when idle.</summary>
 internal sealed class PeerTraceQueue(PeerId peer, GroupsContext context, Func<PeerId, CancellationToken, ValueTask<Link>> openAsync)
 {
-    /// <summary>The maximum number of queued records.</summary>
     public const int Capacity = 4096;
 
     /// <summary>The delay between messages, during which records are batched.</summary>

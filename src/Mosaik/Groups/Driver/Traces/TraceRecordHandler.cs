@@ -35,7 +35,6 @@ internal sealed class TraceRecordHandler(GroupsContext context, NetworkGroups gr
         }
     }
 
-    /// <summary>Posts each record to the loop of its group.</summary>
     private async ValueTask DispatchAsync(TraceRecord[] records)
     {
         foreach (var batch in records.GroupBy(static n => n.Group))

@@ -47,7 +47,7 @@ internal sealed class TraceRecordSender(LocalNode local, GroupsContext context) 
 
         // A member that does not receive the records in time reports the affected commands as separate traces.
         using var deadline = new Deadline(context.TimeProvider, FlushTimeout, "Sending trace context", null, null, cancellationToken);
-        using var registration = deadline.Token.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), _stop); // the state is _stop
+        using var registration = deadline.Token.UnsafeRegister(static stop => ((CancellationTokenSource)stop!).Cancel(), _stop); // the state is _cancellation
         await _tasks.WhenEmptyAsync().ConfigureAwait(false);
     }
 

@@ -39,8 +39,7 @@ internal sealed record BondExtension(ulong Capabilities, GroupRole? Role, Incarn
     public const ulong IsEager = 8;
 
     /// <summary>
-    /// When several groups share a connection, the sender uses one heartbeat (a pulse) for all of them, and lets idle groups stop sending
-    /// messages.
+    /// When several groups share a connection, the sender uses one heartbeat for all of them, and lets idle groups stop sending messages.
     /// </summary>
     public const ulong Pulses = 16;
 

@@ -6,8 +6,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Protocol.Bonds;
 
 /// <summary>
-/// Encodes and decodes the handshake of a bond, which is the authenticated connection between two members. The request is named Start, and
-/// the response is named End (docs/protocol/groups.md#handshake).
+/// Encodes and decodes the handshake of a bond, which is the authenticated connection between two members. The protocol calls the request
+/// Start and the response End (docs/protocol/groups.md#handshake).
 /// </summary>
 /// <remarks>
 /// <c>Start = network ‖ group ‖ proof ‖ entries [‖ extension]</c>, <c>End = proof ‖ entries [‖ extension]</c>. The entries are the signed
@@ -23,7 +23,6 @@ internal static class BondHandshake
     /// </summary>
     private const int MinimumEntrySize = 1 + UniqueId.Length + 2 + PeerId.Length + 5 + Signature.Length;
 
-    /// <summary>Encodes the initiator's message.</summary>
     public static byte[] EncodeStart(
         NetworkId network, GroupId group, UniqueId proof, IReadOnlyCollection<SignedPeerEntry> entries, BondExtension? extension)
     {
@@ -34,7 +33,6 @@ internal static class BondHandshake
         return writer.Finish();
     }
 
-    /// <summary>Encodes the acceptor's response.</summary>
     public static byte[] EncodeEnd(UniqueId proof, IReadOnlyCollection<SignedPeerEntry> entries, BondExtension? extension)
     {
         var writer = new PostcardWriter(default);
@@ -42,7 +40,6 @@ internal static class BondHandshake
         return writer.Finish();
     }
 
-    /// <summary>Reads the initiator's message; false when it is malformed.</summary>
     public static bool TryReadStart(ReadOnlyMemory<byte> payload, out Start start)
     {
         start = default;
@@ -56,7 +53,6 @@ internal static class BondHandshake
         return true;
     }
 
-    /// <summary>Reads the acceptor's response; false when it is malformed.</summary>
     public static bool TryReadEnd(ReadOnlyMemory<byte> payload, out End end)
     {
         end = default;

@@ -42,7 +42,6 @@ internal static class BondMessage
 
     public static SharedFrame DepartureFrame { get; } = OfTag(Departure);
 
-    /// <summary>Creates a frame from a tag and a payload, such as a peer entry.</summary>
     public static SharedFrame OfEntry(byte tag, ReadOnlyMemory<byte> entry)
     {
         var frame = SharedFrame.Rent(1 + entry.Length);

@@ -32,7 +32,6 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
     private List<BondEffect> _effects = [];
     private long _lastDial;
 
-    /// <summary>Returns and clears the pending effects.</summary>
     public IReadOnlyList<BondEffect> TakeEffects()
     {
         if (_effects.Count == 0)
@@ -298,7 +297,6 @@ internal sealed class BondTableCore(PeerId self, RandomSource random)
 
         public DialPhase Phase { get; set; }
 
-        /// <summary>The time at which the current delay or backoff expires.</summary>
         public TimeSpan Until { get; set; }
 
         /// <summary>The duration of the last backoff. It is zero initially and after a reset.</summary>

@@ -22,7 +22,6 @@ internal readonly struct InboundMessage
 
     public ReadOnlyMemory<byte> Bytes => _buffer.AsMemory(0, _length);
 
-    /// <summary>Copies a message out of the receive buffer.</summary>
     public static InboundMessage Copy(ReadOnlySpan<byte> message, bool retainsSyncMessages)
     {
         if (RaftWire.IsRetained(message, retainsSyncMessages))

@@ -5,7 +5,6 @@ namespace Mosaik.Groups.Protocol.Bonds;
 /// <summary>The evidence that a peer is a member of the group, which determines whether this node connects to it.</summary>
 internal sealed class PeerEvidence
 {
-    /// <summary>The last known peer entry, or null if there is none.</summary>
     public SignedPeerEntry? Entry { get; set; }
 
     /// <summary>Whether the entry lists the group.</summary>

@@ -31,7 +31,6 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// </summary>
     public Func<OfflineReason?>? Veto { get; set; }
 
-    /// <summary>The call's sequence number on this node.</summary>
     public long Number { get; set; }
 
     public RetryPhase Phase { get; set; }
@@ -56,7 +55,6 @@ internal abstract class RetriedCall(object token, ReadOnlyMemory<byte>[] payload
     /// <summary>The time at which the call stops waiting for a leader and fails.</summary>
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
-    /// <summary>Releases the payload of a completed call.</summary>
     public void Release() => _payload = [];
 
     public void Rebuild() => _payload = _rebuild?.Invoke() ?? _payload;

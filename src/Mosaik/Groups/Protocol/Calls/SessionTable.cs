@@ -25,8 +25,8 @@ internal sealed class SessionTable(int capacity = 4096)
 
     private readonly Dictionary<ulong, SessionEntry> _sessions = [];
 
-    // _position counts all recorded commands. _evicted is the position of the last evicted session's final command, so every session with a
-    // later command is still in the table.
+    // _position counts all recorded commands. _lastEvictedPosition is the position of the last evicted session's final command, so every
+    // session with a later command is still in the table.
     private ulong _position, _evicted;
 
     /// <summary>

@@ -13,13 +13,11 @@ internal sealed record BootstrapCheck
 
     public required GroupDefinition Definition { get; init; }
 
-    /// <summary>The group that the node has joined.</summary>
     public required Resolution Group { get; init; }
 
     /// <summary>The groups with the same name that peers have announced. Only peers that may still be alive are included.</summary>
     public required IReadOnlyList<GroupSighting> Peers { get; init; }
 
-    /// <summary>The voters that this node is connected to.</summary>
     public required IReadOnlyCollection<PeerId> Bonded { get; init; }
 
     /// <summary>The peers that this node waits for, because they may have a newer seed.</summary>
@@ -33,13 +31,12 @@ internal sealed record BootstrapCheck
     /// <summary>Whether <c>ClusterId</c> is set but the node has no data from that cluster.</summary>
     public bool IsOutsideCluster { get; init; }
 
-    /// <summary>What the backup means for the bootstrap, or null if the group may start empty.</summary>
+    /// <summary>Whether to wait for or restore a backup, or null if the group may start empty.</summary>
     public BackupVerdict? Backup { get; init; }
 
     /// <summary>A connected voter whose handshake says that it has the group's data. Its announcement may arrive later than its handshake.</summary>
     public PeerId? BondedHolder { get; init; }
 
-    /// <summary>The number of voters that bootstrapping needs.</summary>
     private int RequiredVoters => BootstrapQuorum.SizeFor(Group.Safety.VoterCount, (Group.Safety as Safety.MajorityProfile)?.Members ?? 0);
 
     /// <summary>

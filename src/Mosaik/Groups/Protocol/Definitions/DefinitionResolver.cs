@@ -13,7 +13,6 @@ internal sealed class DefinitionResolver(GroupDefinition own, ILocalGroups local
     // restart.
     private ConflictingGroup? _lastConflict;
 
-    /// <summary>The last decision.</summary>
     public Resolution Current { get; private set; } = new(own.Id, own.Safety);
 
     /// <summary>Recomputes <see cref="Current"/>.</summary>

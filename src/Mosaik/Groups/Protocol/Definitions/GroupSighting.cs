@@ -19,7 +19,6 @@ internal sealed record GroupSighting(GroupId Id, Safety? Safety, SightingFacts F
     /// </summary>
     public LogCursor? Seed { get; init; }
 
-    /// <summary>Whether all of the given flags are set.</summary>
     public bool Has(SightingFacts facts) => (Facts & facts) == facts;
 }
 

@@ -21,7 +21,6 @@ internal sealed record GroupSuspension(SuspensionKind Kind, string Cause, string
     /// <summary>Whether the state machine does not have the group's data, so that local queries must wait.</summary>
     public bool LacksState { get; init; }
 
-    /// <summary>The cause, followed by the fix if there is one.</summary>
     public string Reason => Fix is null ? Cause : $"{Cause}; {Fix}";
 }
 

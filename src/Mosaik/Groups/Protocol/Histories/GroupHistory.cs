@@ -172,7 +172,7 @@ internal sealed record GroupHistory(UniqueId Id, UniqueId Origin, long CreatedAt
     {
         var (older, younger) = other.IsOlderThan(this) ? (other, this) : (this, other);
         var merged = younger.IsUnconfirmedRestore ? older : older.Supersede(younger.Superseded);
-        if (younger.Gaps.Length > merged.Gaps.Length) // a release that does not know the gaps passes the history on without them
+        if (younger.Gaps.Length > merged.Gaps.Length) // earlier releases omit the skipped ranges when they forward a history
             merged = merged with { Gaps = younger.Gaps };
         return younger.FencedBy is { } by ? merged.Fence(by) : merged;
     }

@@ -102,7 +102,6 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         }
     }
 
-    /// <summary>Brings the claim up to date with the log.</summary>
     public void Refresh(TimeSpan now, RaftEffects effects)
     {
         if (TryUpdateClaim())
@@ -163,7 +162,7 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
         return null;
     }
 
-    /// <summary>Gives up this member's copy on its own initiative. The driver then restarts the member without data.</summary>
+    /// <summary>Voluntarily discards the local copy of the log. The driver then restarts the member without data.</summary>
     public void Discard(TimeSpan now, RaftEffects effects)
     {
         Yield = new HistoryYield(self.PeerId, Claim.Id, _hasWrites, AwaitsData: true);
@@ -317,7 +316,8 @@ internal sealed class HistoryGate(RaftCore core, GroupMember self, ILogStore log
 
         var conflicting = _peers.Values.FirstOrDefault(static peer => peer is { IsVoter: true, Relation: HistoryRelation.Older or HistoryRelation.Younger });
 
-        // A learner follows a restore as soon as it notices that its own voters are gone. If they are alive, they report the conflict.
+        // A learner adopts a restored history once it detects that its own voters are gone. If those voters are alive, they report the
+        // conflict.
         if (!core.IsVoter && conflicting?.Claim?.History?.Supersedes(Claim.Id) == true)
             conflicting = null;
         Conflict = Yield is null && (IsFenced || conflicting is not null)

@@ -1,8 +1,8 @@
 namespace Mosaik.Groups.Protocol.Histories;
 
 /// <summary>
-/// A state machine that gives callers increasing numbers, such as revisions. A restore or recovery discards entries, so the state machine
-/// skips the numbers that those entries may have used (docs/protocol/histories.md#skipped-numbers). The state machine must support snapshots.
+/// A state machine that issues increasing numbers, such as revisions. A restore or recovery discards entries, so the state machine skips
+/// the numbers that those entries may have used (docs/protocol/histories.md#skipped-numbers). The state machine must support snapshots.
 /// </summary>
 internal interface IRenumberable
 {

@@ -63,7 +63,6 @@ internal sealed class AcceptedLeader(GroupMember member, Term term)
     /// <summary>Queues a response, replacing any unsent response. This is safe because responses are cumulative.</summary>
     public void QueueResponse(BondView bond, ulong index, Vote vote) => Pending = new Response(bond, ReportedIndex = index, vote);
 
-    /// <summary>Clears the queued response once it has been sent.</summary>
     public void OnResponseSent() => Pending = null;
 
     /// <summary>Returns whether the driver must send a response or may drop it.</summary>

@@ -31,7 +31,6 @@ internal sealed class BondTable
     /// <summary>Finds the bond with this peer id and incarnation.</summary>
     public BondView? Find(GroupMember member) => Find(member.PeerId) is { } bond && bond.Member == member ? bond : null;
 
-    /// <summary>Whether a bond with this peer id and incarnation exists.</summary>
     public bool Contains(GroupMember member) => Find(member) is not null;
 
     /// <summary>

@@ -97,7 +97,6 @@ internal sealed class BondView(long number, GroupMember member, bool isExtended,
     /// </summary>
     public bool SharesBootstrap { get; set; }
 
-    /// <summary>When the bond was established.</summary>
     public TimeSpan EstablishedAt { get; init; }
 
     /// <summary>Whether the bond closed with a leave notification.</summary>
@@ -130,7 +129,7 @@ internal enum BondTraits
     /// <summary>The peer is new, and starts an <see cref="Voting.EarlyElection"/> if it can.</summary>
     Eager = 8,
 
-    /// <summary>The connection has one heartbeat (a pulse) for all groups, which can replace Raft heartbeats and their responses.</summary>
+    /// <summary>The connection has one heartbeat for all groups, which can replace Raft heartbeats and their responses.</summary>
     Pulsed = 16,
 
     /// <summary>

@@ -36,7 +36,6 @@ internal sealed class BootstrapHistory(BondTable bonds, bool hasSingleBootstrap)
     public bool IsOther(UniqueId? lineage) =>
         !hasSingleBootstrap && !IsMixed && lineage is not null && Lineage is not null && lineage != Lineage;
 
-    /// <summary>Restores the values from the hard state after a restart.</summary>
     public void Restore(UniqueId? lineage, bool isMixed) => (Lineage, IsMixed) = (lineage, isMixed);
 
     /// <summary>Starts a new lineage, because this node is the leader of term 1.</summary>

@@ -53,7 +53,6 @@ internal sealed class ConfigLog
 
     public void Truncate(ulong at) => _entries.RemoveAll(e => e.Index >= at);
 
-    /// <summary>The configuration entry at an index, or null if there is none.</summary>
     public ConfigEntry? At(ulong index)
     {
         foreach ((var at, var entry) in _entries)

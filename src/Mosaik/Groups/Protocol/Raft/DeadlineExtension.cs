@@ -8,7 +8,6 @@ internal sealed class DeadlineExtension
 
     private TimeSpan _until = TimeSpan.MinValue;
 
-    /// <summary>Postpones all deadlines until the given time.</summary>
     public void Extend(TimeSpan until) => _until = until;
 
     /// <summary>Returns <paramref name="deadline"/> with the current extension applied.</summary>

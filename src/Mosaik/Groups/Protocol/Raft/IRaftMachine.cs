@@ -15,7 +15,6 @@ internal interface IRaftMachine
     /// <summary>The state machine's optional interface for skipping numbers after a restore, or null if it is not implemented.</summary>
     IRenumberable? Renumberable => null;
 
-    /// <summary>Whether the state machine supports <see cref="TryReset"/>.</summary>
     bool CanReset => false;
 
     /// <summary>This node's leadership preference. The core reads it whenever it arms the election timer or answers a vote request.</summary>
@@ -50,7 +49,7 @@ internal interface IRaftMachine
     /// </summary>
     bool IsWrite(ReadOnlySpan<byte> command) => true;
 
-    /// <summary>Whether a command can occur while the application is idle, so that the command alone causes no upload to the backup.</summary>
+    /// <summary>Whether a command can occur while the application is idle. Such a command does not by itself trigger a backup upload.</summary>
     bool IsKeepAlive(ReadOnlySpan<byte> command) => false;
 
     /// <summary>Resets the state machine to its initial state. Returns false if that is not supported.</summary>

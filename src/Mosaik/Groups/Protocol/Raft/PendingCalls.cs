@@ -87,7 +87,6 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         return true;
     }
 
-    /// <summary>Completes a forwarded query with the leader's result.</summary>
     public void Answer(ulong id, ReadOnlyMemory<byte> result, LogIndex position, RaftEffects effects)
     {
         if (_forwarded.TryGetValue(id, out var call) && call.IsQuery && _forwarded.Remove(id))
@@ -166,7 +165,6 @@ internal sealed class PendingCalls(RandomSource random, IRaftMachine machine, bo
         TrimCompleted();
     }
 
-    /// <summary>Fails the forwarded calls and queries that have timed out.</summary>
     public void Expire(TimeSpan now, RaftEffects effects)
     {
         while (_commandDeadlines.TryPeek(out var oldest) && _commandExtension.Of(oldest.Deadline) <= now)

@@ -4,18 +4,19 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Handles commands and queries, both local and forwarded by followers (docs/protocol/groups.md#calls).
+// Handles calls: the commands and queries that the local application submits, or that a follower forwards over its bond (connection) to the
+// leader (docs/protocol/groups.md#calls).
 internal sealed partial class RaftCore
 {
-    /// <summary>When this follower last heard from its leader; <see cref="TimeSpan.MinValue"/> if it has no leader.</summary>
+    /// <summary>When this follower last received a message from its leader; <see cref="TimeSpan.MinValue"/> if it has no leader.</summary>
     public TimeSpan LeaderHeardAt => _following?.HeardAt ?? TimeSpan.MinValue;
 
     /// <inheritdoc cref="ConfigLog.IsSealed"/>
     public bool IsSealed => _log.Configs.IsSealed;
 
     /// <summary>
-    /// Returns a searcher for the entries of <paramref name="term"/> and earlier terms that survived a leader change, or null if it is not
-    /// yet known which survived. In Available mode, the other side of a partition may hold additional entries.
+    /// Returns a searchable view of the entries up to <paramref name="term"/> that survived a leader change. Returns null until the new
+    /// leader's log is known. In Available mode, the other side of a partition may hold additional entries.
     /// </summary>
     public EntrySearch? SurvivorsOf(Term term)
     {
@@ -105,8 +106,8 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Asks the leader to activate a feature level, or returns the reason why that is currently impossible. The leader neither acknowledges
-    /// nor stores the request, so the caller must repeat it until <see cref="RaftStatus.ActiveLevel"/> reaches the level.
+    /// Asks the leader to activate a feature level (state machine version), or returns what currently prevents that. The leader neither
+    /// acknowledges nor stores the request, so the caller must repeat it until <see cref="RaftStatus.ActiveLevel"/> reaches the level.
     /// </summary>
     public LevelObstacle? RequestLevel(int level, TimeSpan now, RaftEffects effects)
     {
@@ -179,14 +180,14 @@ internal sealed partial class RaftCore
         if (call.Term is { } intendedTerm && intendedTerm != _term)
             return true;
         if (call.Term is not null)
-            leading.ProgressTracker.OnActivity(bond); // counts as contact, because the member's responses are delayed behind its calls
+            leading.ProgressTracker.OnActivity(bond); // proves liveness: the follower's Raft responses may be queued behind its calls
         foreach (var command in call.Commands)
         {
             if (!_log.IsCommand(command.Span))
                 return false;
         }
 
-        // Check the level of the last configuration entry even if a new leader does not yet know that it is committed. The commands are
+        // Use the feature level of the last configuration entry, even if that entry is not yet known to be committed. The commands are
         // appended after that entry, so its level applies to them.
         if (!_log.FitsLevel(CollectionsMarshal.AsSpan(call.Commands), _log.Configs.Level))
             return false;

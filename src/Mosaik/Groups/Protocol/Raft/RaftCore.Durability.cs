@@ -77,8 +77,9 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>
-    /// Turns the voter set of a restored member into a reduced set (docs/protocol/groups.md#reduced-rosters), which keeps the group offline
-    /// until a majority has copied the data. Only a removal creates a reduced set, so a placeholder is added and removed again.
+    /// Keeps a restored group offline until a majority has copied the data, by marking its voter set as reduced, that is, below its target
+    /// size (docs/protocol/groups.md#reduced-rosters). Only a removal marks a set as reduced, so a placeholder voter is added and then
+    /// removed.
     /// </summary>
     public void RequireMajority(ConfigEntry recovery, TimeSpan now, RaftEffects effects)
     {

@@ -38,7 +38,6 @@ internal sealed partial class RaftCore
         Exit();
     }
 
-    /// <summary>Sets whether this voter may take part in bootstrapping the group.</summary>
     public void Permit(BootstrapPermit permit) => _quorum.Permit(permit);
 
     /// <summary>

@@ -9,8 +9,8 @@ namespace Mosaik.Groups.Protocol.Raft;
 // pre-vote is followed by an ordinary election.
 internal sealed partial class RaftCore
 {
-    // The current pre-vote round. Tally is null once this node has withdrawn in favor of another member.
-    private (Election? Tally, TimeSpan StartedAt)? _preVote;
+    // The current pre-vote round. Votes is null once this node has withdrawn in favor of another member.
+    private (Election? Votes, TimeSpan StartedAt)? _preVote;
 
     private bool CanPreVote => _settings.UsesPreVote && _bonds.AllSupportPreVote;
 
@@ -113,14 +113,14 @@ internal sealed partial class RaftCore
         }
 
         if (!goesFirst && _preVote is { } round)
-            _preVote = round with { Tally = null };
+            _preVote = round with { Votes = null };
         _timer.Postpone(_step.Now + HeadStart);
         _step.Send(bond, RaftFrames.PreVote(RaftMessageKind.PreVoteGranted, request));
     }
 
     private void CountPreVote(GroupMember member)
     {
-        if (_preVote?.Tally is not { } tally)
+        if (_preVote?.Votes is not { } tally)
             return;
         tally.RecordVote(member, Vote.Granted);
         if (!_quorum.IsElected(tally) || !MayCampaign || !_quorum.MayRequestVotes(_log.Last))

@@ -3,26 +3,27 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Protocol.Raft;
 
-// Quiescence: an idle group sends no Raft messages, and relies on connection-level heartbeats (pulses) instead
+// Quiescence: an idle group sends no Raft messages, and relies on the connection-level heartbeat that all groups share
 // (docs/protocol/groups.md#idle-groups). A follower that becomes active notifies the leader, and the leader notifies all followers. No node
 // is therefore left waiting for a quiescent peer, or stays quiescent after its leader has stepped down.
 internal sealed partial class RaftCore
 {
     /// <summary>
-    /// Whether pulses currently replace Raft heartbeats. If so, the driver must call <see cref="OnPulse"/> before passing other inputs.
+    /// Whether shared heartbeats currently replace Raft heartbeats. If so, the driver must call <see cref="OnPulse"/> before passing other
+    /// inputs.
     /// </summary>
     public bool IsQuiescent => _leading?.Quiescence.IsActive ?? _following is { QuiescentAsVoter: not null };
 
     /// <summary>
-    /// The time at which <see cref="Advance"/> ends quiescence unless further pulses arrive. <see cref="NextDeadline"/> does not include
-    /// this time.
+    /// When <see cref="Advance"/> ends quiescence unless further shared heartbeats arrive. <see cref="NextDeadline"/> does not include this
+    /// time.
     /// </summary>
     public TimeSpan QuiescenceDeadline => !IsQuiescent ? TimeSpan.MaxValue : _leading?.Quiescence.Deadline ?? LeaderHeardAt + _settings.ElectionTimeout;
 
-    /// <summary>Reports the latest pulses on the connection to a peer.</summary>
+    /// <summary>Reports the latest shared heartbeats on the connection to a peer.</summary>
     /// <param name="peer">The peer.</param>
-    /// <param name="heardAt">When the last pulse arrived.</param>
-    /// <param name="answeredAt">When a pulse last confirmed that the peer is receiving from this node.</param>
+    /// <param name="heardAt">When the last heartbeat arrived.</param>
+    /// <param name="answeredAt">When a heartbeat last confirmed that the peer is receiving from this node.</param>
     /// <param name="now">The current time.</param>
     /// <param name="effects">Receives the effects.</param>
     public void OnPulse(PeerId peer, TimeSpan heardAt, TimeSpan answeredAt, TimeSpan now, RaftEffects effects)

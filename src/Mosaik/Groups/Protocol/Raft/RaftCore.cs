@@ -135,7 +135,6 @@ internal sealed partial class RaftCore
     /// <summary>The last entry of the log.</summary>
     public LogCursor LogPosition => _log.Last;
 
-    /// <summary>Whether the core is running, has diverged or has terminated.</summary>
     public RaftState State => _log.State;
 
     /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
@@ -176,7 +175,6 @@ internal sealed partial class RaftCore
 
     public CatchUp? CatchUp => _following?.CatchUp;
 
-    /// <summary>The candidate this node voted for in the current term.</summary>
     public GroupMember? VotedFor => _vote;
 
     /// <summary>When the election timer fires; <see cref="TimeSpan.MaxValue"/> on a leader.</summary>

@@ -34,7 +34,6 @@ internal sealed class RaftEffects
 
     public List<QueryCompletion> Queries { get; } = [];
 
-    /// <summary>The events to log.</summary>
     public List<RaftEvent> Events { get; } = [];
 
     /// <summary>Why the group must terminate; null if it continues.</summary>

@@ -48,7 +48,6 @@ internal sealed partial class RaftLog
     /// <summary>Whether a command from another member may be appended.</summary>
     public bool IsCommand(ReadOnlySpan<byte> command) => _machine.IsWellFormed(command);
 
-    /// <summary>Whether all commands are supported at the given feature level.</summary>
     public bool FitsLevel(ReadOnlySpan<ReadOnlyMemory<byte>> commands, int level)
     {
         foreach (var command in level < _settings.MaxLevel ? commands : [])
@@ -63,7 +62,6 @@ internal sealed partial class RaftLog
     /// <inheritdoc cref="IRaftMachine.AddTimestamps"/>
     public ReadOnlySpan<ReadOnlyMemory<byte>> AddTimestamps(ReadOnlySpan<ReadOnlyMemory<byte>> commands) => _machine.AddTimestamps(commands);
 
-    /// <summary>Answers a local query.</summary>
     public void Answer(object token, ReadOnlyMemory<byte> query)
     {
         var isAnswered = _machine.TryQuery(query, out var result, out var error);
@@ -71,7 +69,6 @@ internal sealed partial class RaftLog
             token, isAnswered ? QueryOutcome.Answered : QueryOutcome.Failed, result, Committed.Index, error));
     }
 
-    /// <summary>Answers a query that a member has forwarded.</summary>
     public void Answer(BondView from, ulong requestId, ReadOnlyMemory<byte> query)
     {
         // A query that the state machine rejects gets no response, so its caller times out.

@@ -31,7 +31,6 @@ internal sealed partial class RaftLog
         (_history, _step, _keepsHistory, _onCommitted) = (history, step, keepsHistory, committed);
     }
 
-    /// <summary>Whether the log is usable, has diverged or has terminated the group.</summary>
     public RaftState State { get; private set; }
 
     /// <summary>The last entry in common with the leader, if the state machine could not be rolled back to it.</summary>
@@ -212,8 +211,8 @@ internal sealed partial class RaftLog
         if (_history.IsOther(lineage) && !from.Index.IsZero)
             return LogCursor.Zero;
 
-        // "shared" is the leader's upper bound for the last common entry. If the logs diverged within the compacted prefix, use that bound
-        // as an estimate, and treat all retained entries as lost.
+        // lastCommonEntry is the leader's upper bound for the last common entry. If the logs diverged within the compacted prefix, use that
+        // bound as an estimate, and treat all retained entries as lost.
         if (shared is { } bound)
         {
             var before = _store.Available.Start.Previous;

@@ -55,11 +55,10 @@ internal sealed record RaftSettings
     /// <summary>In Majority mode, whether this node has the role Voter rather than Learner. Available ignores it.</summary>
     public bool IsVoter { get; init; } = true;
 
-    /// <summary>The interval between the leader's heartbeats.</summary>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// Whether an idle leader may pause its Raft heartbeats. The driver must then report connection-level heartbeats (pulses) to the core.
+    /// Whether an idle leader may pause its Raft heartbeats. The driver must then report connection-level heartbeats to the core.
     /// </summary>
     public bool MayQuiesce { get; init; }
 

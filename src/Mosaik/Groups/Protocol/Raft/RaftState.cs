@@ -3,7 +3,6 @@ namespace Mosaik.Groups.Protocol.Raft;
 /// <summary>Whether a core can still take part in its group.</summary>
 internal enum RaftState
 {
-    /// <summary>The core works normally.</summary>
     Running,
 
     /// <summary>The state machine could not be rebuilt after a rollback. The node stays offline until it leaves the group.</summary>

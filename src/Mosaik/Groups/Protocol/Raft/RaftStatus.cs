@@ -61,7 +61,6 @@ internal readonly record struct RaftStatus
     /// <summary>Whether all voters are known to have a disk.</summary>
     public bool IsDurable { get; init; }
 
-    /// <summary>How many voters are present, and how many a quorum needs.</summary>
     public QuorumStatus QuorumStatus { get; init; }
 
     /// <summary>Whether the local log is empty but a connected member is known to have entries.</summary>

@@ -25,7 +25,6 @@ internal sealed class VoterSet
 
     public int Count => Members.Length;
 
-    /// <summary>The quorum size: more than half of the members.</summary>
     public int Quorum => (Count / 2) + 1;
 
     public bool Contains(GroupMember member) => Members.BinarySearch(member) >= 0;

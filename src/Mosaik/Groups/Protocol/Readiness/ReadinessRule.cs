@@ -53,8 +53,8 @@ internal static class ReadinessRule
     }
 
     /// <summary>
-    /// Whether a member that has been serving has evidence that the other members have no leader either. A silent voter is no evidence,
-    /// because it may be part of a working quorum on the other side of a partition.
+    /// Whether a member that has been serving has evidence that the other members have no leader either. An unresponsive voter proves
+    /// nothing, because it may be part of a working quorum on the other side of a partition.
     /// </summary>
     private static bool IsLeaderlessEverywhere(GroupFacts group) => group is { RequiresQuorum: true, HasSettled: true, Core.Leader: null }
         && (group.Core.QuorumStatus.LacksQuorum ? group.AreAllVotersAccountedFor : group.LeaderlessFor < GracePeriod);

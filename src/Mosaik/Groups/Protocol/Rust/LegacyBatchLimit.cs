@@ -18,7 +18,6 @@ internal sealed class LegacyBatchLimit(long responseBytes)
     private int _next = First;
     private int _max = int.MaxValue / 2;
 
-    /// <summary>The current limit.</summary>
     public int Count => Math.Min(_next, _max);
 
     /// <summary>Resets the limit for a new catch-up, whose entries may be larger than the previous entries.</summary>

@@ -138,19 +138,15 @@ internal sealed class LegacyReplayServer(ISyncHost host, Func<LogRange> served)
         /// <summary>The first entry that the peer may lack.</summary>
         public ulong Next { get; set; } = 1;
 
-        /// <summary>The last index that was offered.</summary>
         public ulong Offered { get; set; }
 
         /// <summary>The range of the deferred request, or null.</summary>
         public LogRange? Requested { get; set; }
 
-        /// <summary>Whether the peer has ever requested entries.</summary>
         public bool HasRequested { get; set; }
 
-        /// <summary>When the next attempt is due.</summary>
         public TimeSpan WakeAt { get; set; }
 
-        /// <summary>When this record expires.</summary>
         public TimeSpan ExpiresAt { get; set; }
     }
 }

@@ -9,7 +9,7 @@ internal interface ISnapshotStore
     /// </summary>
     bool NeedsOldLog => false;
 
-    /// <summary>Takes a snapshot of the current state. It is read piece by piece while the state machine continues to apply commands.</summary>
+    /// <summary>Takes a snapshot of the current state. It is read in chunks while the state machine continues to apply commands.</summary>
     ISnapshotReader Save();
 
     /// <summary>Restores a new state machine from a snapshot. An exception stops the group.</summary>

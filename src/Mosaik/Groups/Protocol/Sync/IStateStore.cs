@@ -13,10 +13,10 @@ internal interface IStateStore : ISnapshotStore
     void ISnapshotStore.Restore(IEnumerable<ReadOnlyMemory<byte>> pieces, LogCursor cursor) => Consume(new(pieces));
 }
 
-/// <summary>Reads a snapshot piece by piece, for another member or for the journal.</summary>
+/// <summary>Reads a snapshot in chunks, for another member or for the journal.</summary>
 internal interface ISnapshotReader : IDisposable
 {
-    /// <summary>Returns the next piece. It never throws.</summary>
+    /// <summary>Returns the next chunk. It never throws.</summary>
     SnapshotPiece TakeNext(out ReadOnlyMemory<byte> piece);
 }
 

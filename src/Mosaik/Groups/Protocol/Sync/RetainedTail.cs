@@ -26,10 +26,10 @@ internal sealed class RetainedTail(ISyncHost host, int maxEntries, long maxBytes
 
     private static readonly TimeSpan HoldTime = TimeSpan.FromSeconds(60);
 
-    // At most one hold per member. A hold expires unless a response renews it within HoldTime.
+    // At most one hold per member. A hold expires unless a response renews it within HoldTimeout.
     private readonly Dictionary<PeerId, Hold> _holds = [];
 
-    // The indices in [_firstHeld, _first) are held for catch-ups. The indices in [_first, _last] are the fixed tail.
+    // The indices in [_firstHeld, _tailStart) are held for catch-ups. The indices in [_tailStart, _tailEnd] are the fixed tail.
     private ulong _firstHeld = 1;
     private ulong _first = 1;
     private ulong _last;

@@ -10,9 +10,9 @@ namespace Mosaik.Groups.Protocol.Sync;
 /// <remarks>
 /// <para>If the leader still has this node's last committed entry, the following entries are fetched from the leader. Matching local
 /// entries are kept, because the leader may already count them toward a quorum.</para> <para>Otherwise this node requests a snapshot,
-/// preferably from a follower, and asks the leader to confirm the snapshot's last entry. It then fetches the snapshot in pieces (chunks),
-/// followed by the remaining entries. For an <see cref="IFetchingStore"/>, the pieces only describe the snapshot, and the state machine
-/// downloads the data itself. After a timeout, the catch-up restarts with another source if possible.</para>
+/// preferably from a follower, and asks the leader to confirm the snapshot's last entry. It then fetches the snapshot in chunks, followed
+/// by the remaining entries. For an <see cref="IFetchingStore"/>, the chunks only describe the snapshot, and the state machine downloads
+/// the data itself. After a timeout, the catch-up restarts with another source if possible.</para>
 /// </remarks>
 internal sealed class StateCatchUp : CatchUp
 {
@@ -214,8 +214,8 @@ internal sealed class StateCatchUp : CatchUp
         _store.Consume(pieces);
         _pieces.Clear();
 
-        // Prefer the term histories, which give the exact divergence point. The leader's value (_shared) is only an upper bound, and is
-        // missing if the leader has compacted that part of its log.
+        // Prefer the term histories, which give the exact divergence point. The leader's value (_lastCommonEntry) is only an upper bound,
+        // and is missing if the leader has compacted that part of its log.
         var shared = (_terms.Last == Host.Committed ? offer.Terms?.LastShared(_terms) : null) ?? offer.Terms?.LastUpTo(Host.Committed.Term) ?? _shared;
         _terms.ResetTo(offer.Terms ?? TermHistory.Since(offer.Cursor));
         Host.Install(Leader, offer.Cursor, offer.Lineage, offer.VoterSet, shared);
@@ -223,9 +223,7 @@ internal sealed class StateCatchUp : CatchUp
         Fetch(offer.Cursor.Index.Value + 1);
     }
 
-    /// <summary>
-    /// Requests more pieces. Requests are pipelined in a growing window, so that small pieces do not cost one round trip each.
-    /// </summary>
+    /// <summary>Pipelines chunk requests in a growing window, so that small chunks do not cost one round trip each.</summary>
     private void RequestPieces()
     {
         (_phase, _deadline) = (Phase.Receiving, Host.Now + ResponseTimeout);

@@ -11,10 +11,8 @@ internal sealed class StateScheme(IStateStore store) : ISyncScheme
 {
     private readonly TermHistory _terms = TermHistory.Since(LogCursor.Zero);
 
-    /// <summary>The maximum number of committed entries to retain.</summary>
     public int TailEntries { get; init; } = 100_000;
 
-    /// <summary>The maximum size of the retained entries in bytes.</summary>
     public long TailBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <inheritdoc/>

@@ -22,7 +22,6 @@ internal abstract class SyncProvider
 
     public abstract SyncReception Receive(BondView sender, ReadOnlyMemory<byte> message);
 
-    /// <summary>Handles an advance of the commit index.</summary>
     public virtual void Committed(LogCursor committed) => Tail?.Advance(committed.Index);
 
     /// <summary>

@@ -83,16 +83,16 @@ internal sealed class TermHistory
     {
         var start = log.Available.Start;
         if (Last.Index < start || Last.Index > last.Index)
-            ResetTo(Since(At(start)));
+            ResetTo(Since(GetCursor(start)));
         while (Last.Term < last.Term && LogDivergence.LastShared(log, new LogCursor(Last.Term, last.Index)) is { } end)
         {
             Advance(end);
-            Advance(At(end.Index.Next));
+            Advance(GetCursor(end.Index.Next));
         }
 
         Advance(last);
 
-        LogCursor At(LogIndex index) => new(log.TermAt(index) ?? last.Term, index);
+        LogCursor GetCursor(LogIndex index) => new(log.TermAt(index) ?? last.Term, index);
     }
 
     public void ResetTo(TermHistory other)

@@ -13,7 +13,6 @@ namespace Mosaik.Groups.Protocol.Traces;
 /// </remarks>
 internal sealed class TraceCorrelator
 {
-    /// <summary>The maximum number of retained batches.</summary>
     public const int MaxBatches = 4096;
 
     /// <summary>The maximum number of records that wait for their commands.</summary>
@@ -26,7 +25,7 @@ internal sealed class TraceCorrelator
     private int _head;
 
     // Ordered by time.
-    private readonly List<(TraceRecord Note, TimeSpan Until)> _records = [];
+    private readonly List<(TraceRecord Record, TimeSpan ExpiresAt)> _records = [];
 
     /// <summary>The spans that are ready to be emitted.</summary>
     public List<ApplySpan> Spans { get; } = [];
@@ -56,7 +55,7 @@ internal sealed class TraceCorrelator
         var isMatched = false;
         for (var i = 0; i < _records.Count; i++)
         {
-            var record = _records[i].Note;
+            var record = _records[i].Record;
             var isMatch = TryMatch(record, batch);
             isMatched |= isMatch;
             if (record.Range.End > batch.Range.End)
@@ -114,7 +113,7 @@ internal sealed class TraceCorrelator
             due++;
         Release(due - _head);
         var late = 0;
-        while (late < _records.Count && _records[late].Until <= now)
+        while (late < _records.Count && _records[late].ExpiresAt <= now)
             late++;
         _records.RemoveRange(0, late);
         Dropped += late;

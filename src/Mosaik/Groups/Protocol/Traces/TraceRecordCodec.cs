@@ -35,7 +35,6 @@ internal static class TraceRecordCodec
         return writer.Finish();
     }
 
-    /// <summary>Decodes a message. Returns false if it is malformed.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> payload, [NotNullWhen(true)] out TraceRecord[]? records)
     {
         var reader = new PostcardReader(payload);

@@ -12,10 +12,8 @@ internal interface IBondHeartbeat
 
     void Start();
 
-    /// <summary>Called when a message is queued on the bond.</summary>
     void OnQueued();
 
-    /// <summary>Called after each write to the bond.</summary>
     void OnWritten();
 
     ValueTask StopAsync();

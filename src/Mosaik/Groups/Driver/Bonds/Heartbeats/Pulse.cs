@@ -5,8 +5,8 @@ using Mosaik.Networking.Driver.Sharing;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// A pulse is a heartbeat that several groups share. Each group has its own bond (logical connection) to a peer, and all bonds that use the
-/// same underlying connection and heartbeat interval share one pulse (docs/protocol/groups.md#pulses). Thread-safe.
+/// One heartbeat for all bonds (per-group connections to a peer) that have the same underlying connection and heartbeat interval. The
+/// protocol calls it a "pulse" (docs/protocol/groups.md#pulses). Thread-safe.
 /// </summary>
 internal sealed class Pulse(GroupsContext node, SharedConnection connection, ConsensusOptions timing)
 {
@@ -22,10 +22,9 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
 
     public TimeSpan Interval => timing.HeartbeatInterval;
 
-    /// <summary>When the peer's last pulse arrived.</summary>
     public TimeSpan HeardAt => new(Volatile.Read(ref _heardAt));
 
-    /// <summary>When a pulse last confirmed that the peer receives this node's messages.</summary>
+    /// <summary>When a heartbeat last confirmed that the peer receives this node's messages.</summary>
     public TimeSpan AcknowledgedAt => new(Volatile.Read(ref _acknowledgedAt));
 
     public void Add(PulsedHeartbeat bond)
@@ -46,7 +45,7 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
         }
     }
 
-    /// <summary>Handles a Pong message from any of the bonds. Pulses are encoded as Pong messages; ordinary Pongs are ignored here.</summary>
+    /// <summary>Handles a shared heartbeat, which is encoded as a Pong on any of the bonds. Ordinary Pongs are ignored.</summary>
     public void OnPong(ReadOnlySpan<byte> message)
     {
         var now = node.Now.Ticks;
@@ -57,7 +56,7 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
         Volatile.Write(ref _heardAt, now);
     }
 
-    /// <summary>Checks each bond for a timeout and sends a pulse. It is called once per interval, never concurrently.</summary>
+    /// <summary>Checks each bond for a timeout and sends a heartbeat. Called once per interval, never concurrently.</summary>
     public void Tick(TimeSpan now)
     {
         var heardAt = node.TimeOf(connection.LastReceivedAt);
@@ -66,7 +65,7 @@ internal sealed class Pulse(GroupsContext node, SharedConnection connection, Con
         {
             bond.Tick(now, heardAt);
 
-            // Use the bond that has been idle the longest. On a slow link, a busy bond would delay the pulse behind unsent data.
+            // Use the bond that has been idle the longest. On a slow link, a busy bond would delay the heartbeat behind unsent data.
             if (!(bond.IdleIntervals <= longestIdle?.IdleIntervals) && bond.Bond.CanSendPulse)
                 longestIdle = bond;
         }

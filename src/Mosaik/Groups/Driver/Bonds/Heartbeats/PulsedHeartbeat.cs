@@ -43,7 +43,7 @@ internal sealed class PulsedHeartbeat : IBondHeartbeat
     /// <inheritdoc/>
     public void OnWritten()
     {
-        // Pulses are sent regardless of other traffic.
+        // Shared heartbeats are sent regardless of other traffic.
     }
 
     /// <summary>Closes the bond if the peer has timed out. It is called once per interval, never concurrently.</summary>

@@ -4,9 +4,8 @@ using Mosaik.Waiting;
 namespace Mosaik.Groups.Driver.Bonds.Heartbeats;
 
 /// <summary>
-/// Sends the shared heartbeats (pulses) of all connections from a single timer, so that the node wakes only once per interval. All
-/// followers also receive their heartbeats at the same time, as in standard Raft, and so detect a failure of this node together.
-/// Thread-safe.
+/// Sends the shared heartbeats of all connections from a single timer, so that the node wakes only once per interval. All followers also
+/// receive their heartbeats at the same time, as in standard Raft, and so detect a failure of this node together. Thread-safe.
 /// </summary>
 internal sealed class Pulses(GroupsContext node)
 {
@@ -18,7 +17,7 @@ internal sealed class Pulses(GroupsContext node)
     private ITimer? _timer;
     private bool _isTicking;
 
-    /// <summary>Returns the reference-counted pulse of a connection. The caller must pass it to <see cref="Release"/>.</summary>
+    /// <summary>Returns the reference-counted heartbeat of a connection. The caller must pass it to <see cref="Release"/>.</summary>
     public Pulse Acquire(SharedConnection connection, ConsensusOptions timing)
     {
         lock (_lock)

@@ -63,7 +63,6 @@ internal sealed class AvailableProgressTracker(PeerId self, LogCursor elected) :
         _isStale = true;
     }
 
-    /// <summary>Stops counting a member that has disconnected or abstained.</summary>
     private void Remove(PeerId peer)
     {
         var at = IndexOf(peer);

@@ -23,6 +23,5 @@ internal readonly record struct HardState(
     /// <summary>The state of a member that has never run.</summary>
     public static HardState Empty { get; } = new(Term.Zero, null, LogIndex.Zero, null, IsMixed: false, [], []);
 
-    /// <summary>Whether this state and <paramref name="other"/> have the same term and vote.</summary>
     public bool HasSameVote(in HardState other) => Term == other.Term && Vote == other.Vote;
 }

@@ -22,7 +22,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
 
     private enum Kind : byte
     {
-        Own = 0,
+        Report = 0,
         Reminder = 1,
     }
 
@@ -31,7 +31,6 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
 
     private bool IsEnabled => settings.IsDurable;
 
-    /// <summary>Whether a member is known to have a disk.</summary>
     public bool HasDisk(GroupMember member) => member == settings.Member
         ? IsEnabled
         : bonds.Find(member) is { } bond ? bond.IsDurable : _marks.ContainsKey(member);
@@ -55,7 +54,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
             return;
         if (bond.IsVoter && _marks.TryGetValue(bond.Member, out var mark))
             step.Send(bond, FrameOf(Kind.Reminder, mark));
-        step.Send(bond, FrameOf(Kind.Own, Own(term)));
+        step.Send(bond, FrameOf(Kind.Report, Own(term)));
     }
 
     public void Advance(Term term)
@@ -66,7 +65,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
         foreach (var bond in bonds)
         {
             if (bond.IsDurable)
-                step.Send(bond, FrameOf(Kind.Own, _lastSent));
+                step.Send(bond, FrameOf(Kind.Report, _lastSent));
         }
     }
 
@@ -77,7 +76,7 @@ internal sealed class RollbackDetector(RaftSettings settings, StepContext step, 
         if (!IsEnabled || !bond.IsDurable || !reader.TryReadByte(out var kind) || kind > (byte)Kind.Reminder
             || !Term.TryRead(ref reader, out var reportedTerm) || !LogIndex.TryRead(ref reader, out var index))
             return false;
-        if ((Kind)kind == Kind.Own)
+        if ((Kind)kind == Kind.Report)
         {
             if (bond.IsVoter)
                 Record(new DurableWatermark(bond.Member, reportedTerm, index));

@@ -51,7 +51,6 @@ internal sealed class WriteRequest
             TruncateFrom = newLast.Next;
     }
 
-    /// <summary>Records that a snapshot has replaced the log.</summary>
     public void Replace()
     {
         BeginNext();

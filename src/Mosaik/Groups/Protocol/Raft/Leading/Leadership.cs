@@ -48,7 +48,6 @@ internal sealed class Leadership
 
     public ProgressTracker ProgressTracker => _progress;
 
-    /// <summary>The number of queued calls and queries.</summary>
     public int Waiting => _calls.Count + _reads.Count;
 
     /// <summary>Whether a quorum has responded within the election timeout (check-quorum).</summary>
@@ -147,17 +146,14 @@ internal sealed class Leadership
         _reads.DeadlineExtension.Extend(until);
     }
 
-    /// <summary>Sends a heartbeat on a new bond.</summary>
     public void OnBondUp(BondView bond) => _replicator.SendHeartbeatTo(bond);
 
-    /// <summary>Handles a closed bond: updates the progress tracker, and drops the reads that the peer had forwarded.</summary>
     public void OnBondDown(BondView bond)
     {
         _progress.OnBondDown(bond);
         _reads.DropForwardedBy(bond);
     }
 
-    /// <summary>Resends the entries that follow <paramref name="cursor"/> to a single member.</summary>
     public void Resend(BondView to, LogCursor cursor) => _replicator.Resend(to, cursor);
 
     /// <summary>Runs the timers that are due. Returns false if the leader must step down because no quorum responds.</summary>

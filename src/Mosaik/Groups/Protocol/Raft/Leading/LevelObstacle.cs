@@ -8,7 +8,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leading;
 /// <param name="NeedsUpgrade">Whether a member must be upgraded first. If so, callers fail immediately instead of waiting.</param>
 internal sealed record LevelObstacle(string Reason, bool NeedsUpgrade)
 {
-    /// <summary>Returns the first obstacle, or null if all voters and all connected members are known to support the level.</summary>
+    /// <summary>Returns the first blocker, or null if all voters and all connected members are known to support the level.</summary>
     public static LevelObstacle? Find(int level, RaftSettings settings, BondTable bonds, ConfigLog configs)
     {
         foreach (var bond in bonds)

@@ -70,9 +70,7 @@ internal abstract class ProgressTracker
         // Without check-quorum, liveness is not tracked.
     }
 
-    /// <summary>
-    /// Records a connection-level heartbeat (pulse), which shows that the member was in contact with the leader at the given time.
-    /// </summary>
+    /// <summary>Records a connection-level heartbeat, which shows that the member was in contact with the leader at the given time.</summary>
     public virtual void OnPulse(BondView bond, TimeSpan at)
     {
         // Without check-quorum, liveness is not tracked.

@@ -17,7 +17,6 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
 
     public int Count => _reads.Count;
 
-    /// <summary>Extends the deadlines of all queued reads.</summary>
     public DeadlineExtension DeadlineExtension { get; } = new();
 
     /// <summary>When the oldest read times out.</summary>
@@ -60,7 +59,6 @@ internal sealed class QueuedReads(StepContext step, RaftLog log)
         _reads.RemoveRange(0, done);
     }
 
-    /// <summary>Answers one read from the current state.</summary>
     public void Answer(Read read)
     {
         if (read.From is { } from)

@@ -3,14 +3,14 @@ using Mosaik.Groups.Protocol.Raft.Messages;
 namespace Mosaik.Groups.Protocol.Raft.Leading;
 
 /// <summary>
-/// Suspends an idle leader's Raft heartbeats while all members have the whole log. Liveness is then checked with pulses, which are
-/// connection-level heartbeats that all groups share (docs/protocol/groups.md#idle-groups).
+/// Suspends an idle leader's Raft heartbeats while all members have the whole log. Liveness is then checked with the connection-level
+/// heartbeat that all groups share (docs/protocol/groups.md#idle-groups).
 /// </summary>
 internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTable bonds, RaftLog log, ProgressTracker progress, Replicator replicator)
 {
     public bool IsActive { get; private set; }
 
-    /// <summary>The time at which Raft heartbeats resume, unless further pulses arrive from all members.</summary>
+    /// <summary>When Raft heartbeats resume, unless further shared heartbeats arrive from all members.</summary>
     public TimeSpan Deadline
     {
         get
@@ -33,7 +33,7 @@ internal sealed class Quiescence(RaftSettings settings, StepContext step, BondTa
         (bond.ReportedIndex, bond.RespondedAt) = (response.Vote == Vote.Denied ? null : response.LastIndex.Value, step.Now);
     }
 
-    /// <summary>Records a pulse, which confirms that the member was receiving from this node at the given time.</summary>
+    /// <summary>Records a shared heartbeat, which confirms that the member was receiving from this node at the given time.</summary>
     public void OnPulse(BondView bond, TimeSpan at)
     {
         if (!IsActive || at <= bond.RespondedAt)

@@ -17,7 +17,6 @@ internal sealed class Replicator(RaftSettings settings, StepContext step, BondTa
     private ulong _announcedCommit = log.Committed.Index.Value;
     private bool _isHeartbeatRequested;
 
-    /// <summary>When the next heartbeat is due.</summary>
     public TimeSpan Deadline { get; private set; }
 
     /// <summary>The ReadIndex round of the last message. Every message starts a new round.</summary>

@@ -24,20 +24,20 @@ internal sealed class VoterProgress(TimeSpan electedAt)
     {
         if (Track(member) is not { } entry)
             return;
-        entry.HeardAt = entry.RespondedAt = now;
+        entry.LastContactAt = entry.LastResponseAt = now;
         entry.Round = Math.Max(entry.Round, round);
         if (round > 0)
             entry.FirstRound ??= round;
     }
 
     /// <summary>
-    /// Advances the contact time after a connection-level heartbeat (pulse). <paramref name="until"/> can be in the future, so it does not
-    /// prove that the member is alive at that time.
+    /// Advances the contact time after a connection-level heartbeat. <paramref name="until"/> can be in the future, so it does not prove
+    /// that the member is alive at that time.
     /// </summary>
     public void ExtendContact(GroupMember member, TimeSpan until)
     {
         if (Track(member) is { } entry)
-            entry.HeardAt = entry.HeardAt > until ? entry.HeardAt : until;
+            entry.LastContactAt = entry.LastContactAt > until ? entry.LastContactAt : until;
     }
 
     public void Acknowledge(GroupMember member, ulong index)
@@ -50,10 +50,10 @@ internal sealed class VoterProgress(TimeSpan electedAt)
 
     public ulong RoundOf(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.Round : 0;
 
-    public TimeSpan? HeardAt(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.HeardAt : null;
+    public TimeSpan? HeardAt(GroupMember member) => _entries.TryGetValue(member, out var entry) ? entry.LastContactAt : null;
 
-    /// <summary>When the member's last message arrived. Unlike <see cref="HeardAt"/>, it ignores pulses.</summary>
-    public TimeSpan? RespondedAt(GroupMember member) => _entries.GetValueOrDefault(member)?.RespondedAt;
+    /// <summary>When the member's last message arrived. Unlike <see cref="HeardAt"/>, it ignores connection-level heartbeats.</summary>
+    public TimeSpan? RespondedAt(GroupMember member) => _entries.GetValueOrDefault(member)?.LastResponseAt;
 
     /// <summary>
     /// Whether <paramref name="member"/> has acknowledged a round that started after <paramref name="standby"/> connected. This proves that
@@ -79,7 +79,7 @@ internal sealed class VoterProgress(TimeSpan electedAt)
         public ulong Index;
         public ulong Round;
         public ulong? FirstRound;
-        public TimeSpan? HeardAt;
-        public TimeSpan? RespondedAt;
+        public TimeSpan? LastContactAt;
+        public TimeSpan? LastResponseAt;
     }
 }

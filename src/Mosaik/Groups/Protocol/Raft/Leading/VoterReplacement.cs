@@ -15,7 +15,6 @@ internal sealed class VoterReplacement(
     private readonly VoterSelection _selection = departure.Selection;
     private readonly SizeAgreement _agreement = new(settings, bonds);
 
-    // The removal that was proposed last.
     private (GroupMember Member, VoterRemoval Reason)? _removal;
 
     // The commit indices at the last two heartbeats. A standby is caught up if it has reached the older index. Until two heartbeats have
@@ -23,7 +22,6 @@ internal sealed class VoterReplacement(
     private ulong _commitAtTick = ulong.MaxValue;
     private ulong _commitAtPreviousTick = ulong.MaxValue;
 
-    /// <summary>Records the commit index at a periodic heartbeat.</summary>
     public void OnHeartbeat(ulong committed)
     {
         _commitAtPreviousTick = _commitAtTick;

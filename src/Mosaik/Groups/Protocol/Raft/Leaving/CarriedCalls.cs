@@ -11,7 +11,7 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 /// </remarks>
 internal sealed class CarriedCalls(RaftSettings settings, StepContext step, PendingCalls pending)
 {
-    // _latest is the most recently announced handover. _carried is the handover that still has pending calls.
+    // _latestHandover is the most recently announced handover. _pendingHandover is the handover that still has pending calls.
     private Handover? _latest;
     private Handover? _carried;
 

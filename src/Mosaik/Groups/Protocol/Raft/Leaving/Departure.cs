@@ -11,7 +11,6 @@ namespace Mosaik.Groups.Protocol.Raft.Leaving;
 /// </remarks>
 internal sealed class Departure(RaftSettings settings, StepContext step, BondTable bonds, ConfigLog configs, KnownMembers known)
 {
-    // When the running grace period expires.
     private TimeSpan? _due;
     private bool _isUrgent;
 
@@ -78,7 +77,6 @@ internal sealed class Departure(RaftSettings settings, StepContext step, BondTab
             SendPhase(bond);
     }
 
-    /// <summary>Makes this node's departure final.</summary>
     public void Finish() => AdvanceTo(DeparturePhase.Final);
 
     /// <summary>On the leader, releases a waiting member, which may be the leader itself.</summary>

@@ -16,7 +16,6 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct OutgoingFrame(long Bond, bool IsForAll, SharedFrame Frame, FrameKind Kind)
 {
-    /// <summary>Whether the frame is addressed to a bond.</summary>
     public bool IsFor(long bond) => IsForAll ? bond <= Bond : bond == Bond;
 }
 

@@ -7,7 +7,6 @@ namespace Mosaik.Groups.Protocol.Raft.Messages;
 /// <param name="TermHistory">The last committed entry of each of the latest terms, newest first. It is never empty.</param>
 internal sealed record PartitionSide(ulong Size, IReadOnlyList<LogCursor> TermHistory)
 {
-    /// <summary>The maximum number of terms in the history.</summary>
     public const int MaxTerms = 8;
 
     /// <summary>The maximum number of bytes that <see cref="Write"/> writes.</summary>

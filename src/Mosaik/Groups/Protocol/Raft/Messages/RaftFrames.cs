@@ -179,7 +179,6 @@ internal static class RaftFrames
         return writer;
     }
 
-    /// <summary>Finishes the message and seals its frame.</summary>
     public static SharedFrame Seal(SharedFrame frame, ref PostcardWriter writer)
     {
         // A writer that outgrows the frame switches to another buffer, which means that the computed size was wrong.

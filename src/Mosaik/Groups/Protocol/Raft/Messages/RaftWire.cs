@@ -70,16 +70,12 @@ internal static class RaftWire
 /// <summary>The wire tags of the Raft messages.</summary>
 internal enum RaftMessageKind : byte
 {
-    /// <summary>The leader's entries and heartbeats.</summary>
     AppendEntries = 0,
 
-    /// <summary>A follower's response, with its match index.</summary>
     AppendEntriesResponse = 1,
 
-    /// <summary>A candidate's request for a vote.</summary>
     RequestVote = 2,
 
-    /// <summary>The response to a vote request.</summary>
     RequestVoteResponse = 3,
 
     /// <summary>A forwarded command or query, or the leader's response.</summary>
@@ -93,7 +89,7 @@ internal enum RaftMessageKind : byte
     /// </summary>
     DurableWatermark = 64,
 
-    /// <summary>Asks an idle leader to resume its Raft heartbeats. Sent only on connections with a shared heartbeat (pulse).</summary>
+    /// <summary>Asks an idle leader to resume its Raft heartbeats. Sent only on connections with a shared heartbeat.</summary>
     Wake = 65,
 
     /// <summary>Reports the progress of a graceful departure. Sent only to members that support it.</summary>

@@ -19,7 +19,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     public TimeSpan Deadline { get; private set; } = TimeSpan.MaxValue;
 
     /// <summary>
-    /// The handshake flags: New if this node has never seen a term, and also Eager if it is willing to start an early election.
+    /// The handshake flags: New if this node has never seen a term, plus BootstrapsEarly if it is willing to start an early election.
     /// </summary>
     public BondTraits Traits => _isDisabled || _hasHistory ? BondTraits.None : IsEager ? BondTraits.New | BondTraits.Eager : BondTraits.New;
 
@@ -74,7 +74,7 @@ internal sealed class EarlyElection(RaftSettings settings, StepContext step, Bon
     /// <summary>Disables early elections, because the group has started.</summary>
     public void Disable() => (Deadline, _isDisabled) = (TimeSpan.MaxValue, true);
 
-    // Eager members start their elections in id order. Two simultaneous candidates would split the vote and then wait a whole election
+    // Members start their early elections in id order. Two simultaneous candidates would split the vote and then wait a whole election
     // timeout.
     private int Rank()
     {

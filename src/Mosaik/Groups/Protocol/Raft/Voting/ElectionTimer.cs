@@ -100,7 +100,6 @@ internal sealed class ElectionTimer(
         Postpone(Earliest);
     }
 
-    /// <summary>Ensures that the timer does not fire before <paramref name="until"/>.</summary>
     public void Postpone(TimeSpan until) => Deadline = Deadline < until ? until : Deadline;
 
     /// <summary>Brings the deadline forward to the earliest time at which this node may start its first election.</summary>
@@ -115,7 +114,6 @@ internal sealed class ElectionTimer(
     /// <summary>Rearms a timer that fired too early, which can happen if the leadership preference changed after it was started.</summary>
     public void WaitUntilAllowed() => Deadline = Earliest;
 
-    /// <summary>Stops the timer while this node leads.</summary>
     public void Stop() => Deadline = TimeSpan.MaxValue;
 
     /// <summary>Records a candidacy. The bootstrap delay no longer applies afterwards.</summary>

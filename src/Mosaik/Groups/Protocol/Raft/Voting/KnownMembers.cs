@@ -15,7 +15,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
 
     // The disconnected members, in the order in which they disconnected.
     private readonly List<(VoterRecord Record, TimeSpan ExpectedUntil)> _absent = [.. settings.StoredVoters.Select(static voter => (voter, TimeSpan.MinValue))];
-    private (VoterSet? Of, IReadOnlyList<VoterRecord> Records) _voters = (null, []);
+    private (VoterSet? Source, IReadOnlyList<VoterRecord> Records) _voters = (null, []);
 
     /// <summary>
     /// The members of the current voter set. The same list instance is returned until the voter set or the connections change.
@@ -26,7 +26,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
         {
             if (configs.Current is not { } voterSet)
                 return [];
-            if (_voters.Of != voterSet)
+            if (_voters.Source != voterSet)
                 _voters = (voterSet, [.. voterSet.Members.Select(Describe)]);
             return _voters.Records;
         }
@@ -45,7 +45,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
 
     public void OnBondUp(BondView bond)
     {
-        _voters.Of = null;
+        _voters.Source = null;
         for (var i = 0; i < _absent.Count; i++)
         {
             if (_absent[i].Record.Member.PeerId == bond.Peer)
@@ -55,7 +55,7 @@ internal sealed class KnownMembers(RaftSettings settings, StepContext step, Bond
 
     public void OnBondDown(BondView bond)
     {
-        _voters.Of = null;
+        _voters.Source = null;
         if (!settings.IsMajority || !bond.IsVoter)
             return;
         var record = new VoterRecord(bond.Member, bond.Profile.Name ?? FindAbsent(bond.Member)?.Name, bond.IsDurable);

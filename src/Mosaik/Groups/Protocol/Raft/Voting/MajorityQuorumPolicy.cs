@@ -74,7 +74,6 @@ internal sealed class MajorityQuorumPolicy(
         }
     }
 
-    /// <summary>The rule for the additional quorum that applies during the bootstrap.</summary>
     public BootstrapQuorum Rule => _rule;
 
     /// <summary>The graceful departures of this node and its peers.</summary>

@@ -33,7 +33,6 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// </summary>
     public virtual bool IsSettled => true;
 
-    /// <summary>How many voters are present, and how many a quorum needs.</summary>
     public virtual QuorumStatus QuorumStatus => default;
 
     /// <summary>Whether leader stickiness applies: a node that has recently heard from its leader ignores vote requests.</summary>
@@ -65,7 +64,6 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
         // Without learners, every member is a voter already.
     }
 
-    /// <summary>Records that this node has accepted a leader.</summary>
     public void OnLeaderAccepted() => (_standsIn, _shorterLogs) = (false, 0);
 
     /// <summary>
@@ -74,7 +72,6 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
     /// </summary>
     public void OnShorterLog() => _standsIn |= ++_shorterLogs > 1 && LeadsAsLastResort;
 
-    /// <summary>The term of the next candidacy.</summary>
     public abstract Term NextTerm(Term current);
 
     /// <summary>Whether this node may campaign now, given the connected members and its last log entry.</summary>
@@ -123,7 +120,6 @@ internal abstract class QuorumPolicy(IRaftMachine machine)
         // Only a fixed voter set tracks absences.
     }
 
-    /// <summary>Records that a member has disconnected, and whether it sent a leave notification.</summary>
     public virtual void OnBondDown(GroupMember member, bool departed)
     {
         // Only a fixed voter set tracks absences.

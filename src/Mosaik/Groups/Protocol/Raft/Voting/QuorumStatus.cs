@@ -4,7 +4,7 @@ namespace Mosaik.Groups.Protocol.Raft.Voting;
 
 /// <summary>In Majority mode, how many voters are present, and how many a quorum needs. All counts are zero in Available mode.</summary>
 /// <param name="Members">The size of the current voter set; 0 until the bootstrap is known to be committed.</param>
-/// <param name="Needed">The quorum size, or the size of the bootstrap quorum while Members is 0.</param>
+/// <param name="Needed">The quorum size, or the size of the bootstrap quorum while VoterCount is 0.</param>
 /// <param name="Present">The number of voters that are present, including this node if it is a voter.</param>
 /// <param name="WithoutState">The number of voters whose node has restarted without its state.</param>
 /// <param name="AllowBootstrap">Whether this node would take part in a bootstrap.</param>

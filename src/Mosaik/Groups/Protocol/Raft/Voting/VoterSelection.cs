@@ -31,7 +31,6 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// <summary>Whether a member has a disk. If that is unknown, a disk is assumed when any other voter has a disk.</summary>
     public bool HasDisk(GroupMember member) => known.HasDisk(member) ?? UsesDisks;
 
-    /// <summary>Whether a standby may take a voter's place.</summary>
     public bool MayReplace(BondView standby, GroupMember voter) => standby.IsDurable || !HasDisk(voter);
 
     /// <summary>Whether a standby may be used to increase the voter count. If all voters have disks, the standby must have a disk too.</summary>
@@ -67,7 +66,7 @@ internal sealed class VoterSelection(RaftSettings settings, BondTable bonds, Con
     /// Returns a member's sort key. The member with the lowest key is added first and removed last. Being the leader matters more than zone
     /// balance: removing the leader causes an election, and an overrepresented zone always has another voter that can be removed.
     /// </summary>
-    public (bool IsLeaving, bool LacksDisk, bool IsFollower, int Crowding, GroupMember Member) Rank(GroupMember member, VoterSet voterSet) =>
+    public (bool IsLeaving, bool LacksDisk, bool IsFollower, int ZonePeerCount, GroupMember Member) Rank(GroupMember member, VoterSet voterSet) =>
         (departure.PhaseOf(member) > DeparturePhase.None, !HasDisk(member), member != settings.Member, Crowding(member, voterSet), member);
 
     /// <summary>Chooses the first voter set, which need not contain the leader.</summary>

@@ -25,7 +25,6 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     /// <summary>The number of ranges that are in flight, or have arrived out of order and are buffered.</summary>
     public int Count => _ranges.Count;
 
-    /// <summary>The number of requests in flight.</summary>
     public int InFlightCount => _ranges.Count(static p => !p.HasArrived);
 
     /// <summary>Restarts the fetch, and keeps the statistics of the sources.</summary>
@@ -42,7 +41,6 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
         return source;
     }
 
-    /// <summary>Returns the number of requests in flight to one member.</summary>
     public int InFlightTo(PeerId peer) => _ranges.Count(p => p.Source == peer && !p.HasArrived);
 
     /// <summary>Finds the first range that has not been requested.</summary>
@@ -63,7 +61,6 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
         return start < end;
     }
 
-    /// <summary>Records a request.</summary>
     public void AddRequest(PeerId source, ulong start, ulong end, TimeSpan now)
     {
         _ = SourceOf(source);
@@ -81,7 +78,6 @@ internal sealed class RangeFetcher<TContent>(FetchLimits limits)
     /// <summary>Drops the requests in flight to a member, and returns their number.</summary>
     public int DropInFlight(PeerId source) => _ranges.RemoveAll(p => p.Source == source && !p.HasArrived);
 
-    /// <summary>Drops a member's requests that have timed out.</summary>
     public void DropTimedOut(PeerId source, TimeSpan now) =>
         _ranges.RemoveAll(p => p.Source == source && !p.HasArrived && DueAt(p) <= now);
 
