@@ -20,7 +20,6 @@ public sealed partial class Network
     /// <returns>The node's current readiness.</returns>
     public NodeReadiness CheckReadiness() => CheckReadiness(static _ => true);
 
-    /// <summary>Checks the readiness of the selected components.</summary>
     internal NodeReadiness CheckReadiness(Func<IReadinessComponent, bool> isIncluded)
     {
         if (Local.Termination.IsCancellationRequested)

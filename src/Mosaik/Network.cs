@@ -41,7 +41,7 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
     private readonly Completion _completion;
     private readonly TaskSet _tasks;
     private readonly List<ISubsystem> _subsystems = [];
-    private readonly List<string> _runningSteps = []; // the shutdown steps that are running
+    private readonly List<string> _runningSteps = [];
     private readonly ITransport _transport;
     private readonly DataFolder? _data;
     private readonly long _boundAt;
@@ -170,7 +170,6 @@ public sealed partial class Network : IAsyncDisposable, IDisposable
         NetworkId networkId, NetworkOptions? options = null, CancellationToken cancellationToken = default) =>
         StartAsync(networkId, options, Compose, cancellationToken);
 
-    /// <summary>Starts a node with subsystems of the caller's choice.</summary>
     internal static async ValueTask<Network> StartAsync(
         NetworkId networkId,
         NetworkOptions? options,

@@ -21,7 +21,7 @@ public sealed class NodeReadiness
     /// </summary>
     public IReadOnlyList<string> Reasons { get; }
 
-    /// <summary>Whether the node is unready only for reasons that affect all replicas alike, such as an election.</summary>
+    /// <summary>Whether every reason why the node is not ready affects all replicas, as an election does.</summary>
     internal bool IsOutageShared { get; init; }
 
     /// <summary>The subset of <see cref="Reasons"/> that require a restart.</summary>

@@ -12,7 +12,6 @@ public sealed partial class LocalNode
     /// <summary>The display name of this node: <c>NetworkOptions.Name</c> if it is set, otherwise the host name.</summary>
     public string Name { get; internal init; } = "";
 
-    /// <summary>The node's recent events.</summary>
     internal NodeEventLog Events { get; } = new();
 
     /// <summary>
@@ -25,8 +24,8 @@ public sealed partial class LocalNode
     internal FindingSources Findings { get; } = new();
 
     /// <summary>
-    /// The level of the messages that say that this node is waiting for other replicas. Replicas never start at the same moment, so these
-    /// messages are informational if the background health evaluation warns about a wait that lasts too long.
+    /// The log level for messages about waiting for other replicas. Short waits are normal, so the level is lowered to Information if the
+    /// background health evaluation, which warns about long waits, is enabled.
     /// </summary>
     internal LogLevel WaitingLogLevel { get; set; } = LogLevel.Warning;
 
@@ -36,7 +35,6 @@ public sealed partial class LocalNode
     /// <summary>Whether this node is shutting down gracefully. Set before <see cref="Termination"/> is cancelled.</summary>
     internal bool IsGracefulShutdown { get; set; }
 
-    /// <summary>Records an event with the current time.</summary>
     internal void RecordEvent(NodeEvent item) => Events.Add(item with { At = Now });
 
     /// <summary>Records the current path to a peer. The event history ignores an unchanged path.</summary>

@@ -162,7 +162,6 @@ public sealed partial class LocalNode
         return await Link.OpenAsync(_context, protocol, connection, owner, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Connects to a peer for one protocol.</summary>
     internal ValueTask<ITransportConnection> ConnectAsync(WireProtocol protocol, EndpointAddress address, CancellationToken cancellationToken) =>
         ConnectAsync(protocol, address, null, cancellationToken);
 
@@ -249,7 +248,6 @@ public sealed partial class LocalNode
             change(_addressBook, now);
     }
 
-    /// <summary>Returns the peer's addresses from the address book.</summary>
     internal IReadOnlyList<TransportAddress> ResolveKnown(PeerId peer)
     {
         var now = Now;

@@ -8,7 +8,7 @@ namespace Mosaik.Networking;
 /// <summary>Validates options before anything starts. Each error names the invalid property.</summary>
 internal static class OptionCheck
 {
-    /// <summary>Throws unless the condition is true.</summary>
+    /// <summary>Throws if the condition is false.</summary>
     /// <exception cref="MosaikConfigurationException">The condition is not met.</exception>
     public static void Require([DoesNotReturnIf(false)] bool condition, string property, string problem)
     {

@@ -23,7 +23,7 @@ public sealed class Condition
     private readonly bool _wanted;
     private readonly bool _isLevel;
 
-    // Transitions already delivered by waits on this object; negative before the first wait.
+    // The number of transitions that waits on this instance have reported. Negative before the first wait.
     private long _delivered = -1;
 
     internal Condition(ConditionSource source, bool inverted, bool isLevel = false)
@@ -146,7 +146,7 @@ public sealed class Condition
         var available = state.TransitionsTo(_wanted);
         if (available <= delivered)
             return false;
-        // Concurrent waits may deliver the same transitions, so _delivered must only increase.
+        // Concurrent waits may report the same transitions, so the count must only increase.
         var known = Volatile.Read(ref _delivered);
         while (known < available)
         {

@@ -54,8 +54,8 @@ internal class EventQueue<T>(int capacity, TaskScheduler scheduler)
     }
 
     /// <summary>
-    /// Waits for the next event, and returns it with the number of events that were dropped before it. Returns null once the queue has
-    /// ended and is empty.
+    /// Waits for the next event, and returns it with the number of events that were dropped before it. Returns null once the queue is
+    /// completed and empty.
     /// </summary>
     public async ValueTask<(T Item, long Missed)?> NextAsync(CancellationToken cancellationToken)
     {
@@ -65,7 +65,7 @@ internal class EventQueue<T>(int capacity, TaskScheduler scheduler)
             return (_queue.Dequeue(), Interlocked.Exchange(ref _missed, 0));
     }
 
-    /// <summary>Waits until an event is queued. Returns false if the queue has ended and is empty.</summary>
+    /// <summary>Waits until an event is queued. Returns false if the queue is completed and empty.</summary>
     public async ValueTask<bool> WaitToReadAsync(CancellationToken cancellationToken = default)
     {
         while (true)

@@ -151,17 +151,16 @@ public sealed class ChannelCondition
         }
     }
 
-    /// <summary>Creates an empty tally with this condition's minimum and predicates.</summary>
     internal ChannelTally NewTally() => new(_minimum, _inverted, _predicates);
 
-    /// <summary>Called by the <see cref="ChannelSet"/>, under its lock, after each update of the tally.</summary>
+    /// <summary>Called by the <see cref="ChannelSet"/>, under its lock, after each update of the counter.</summary>
     internal void OnChanged()
     {
         // A predicate is user code, so its exception fails only the waits on this condition.
-        if (Tally!.Error is { } error) // only conditions with a tally are registered
-            _source!.Fail(error); // created together with the tally
+        if (Tally!.Error is { } error) // only conditions with a counter are registered
+            _source!.Fail(error); // created together with the counter
         else
-            _source!.Set(Tally.IsMet); // created together with the tally
+            _source!.Set(Tally.IsMet); // created together with the counter
     }
 
     /// <summary>Called by the <see cref="ChannelSet"/>, under its lock, when the stream closes.</summary>

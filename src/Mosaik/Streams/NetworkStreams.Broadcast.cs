@@ -10,7 +10,6 @@ public sealed partial class NetworkStreams
 {
     private readonly OrderedDictionary<StreamId, ILingering> _broadcasts = [];
 
-    /// <summary>The node's options for streams and broadcasts.</summary>
     internal StreamsOptions Options => _context.Options;
 
     /// <summary>The failure detector that all users of broadcasts on this node share.</summary>

@@ -239,7 +239,6 @@ public sealed partial class NetworkStreams
         }
     }
 
-    /// <summary>Returns the lag of each consumer of a produced stream.</summary>
     internal IReadOnlyList<ConsumerLag> LagsOf(StreamId stream)
     {
         lock (_lock)

@@ -140,7 +140,7 @@ public sealed record ProducerOptions<T>
     internal IEnumerable<string> FindIgnoredOptions(ProducerOptions<T> existing)
     {
         // Rules and codecs are often recreated for each call, so compare their method or type instead of the instance.
-        (string Name, Func<ProducerOptions<T>, object?> Of)[] settings =
+        (string Name, Func<ProducerOptions<T>, object?> GetValue)[] settings =
         [
             (nameof(BufferSize), static o => o.BufferSize), (nameof(MaxBufferedBytes), static o => o.MaxBufferedBytes),
             (nameof(Lagging), static o => o.Lagging), (nameof(StallTimeout), static o => o.StallTimeout),
@@ -151,6 +151,7 @@ public sealed record ProducerOptions<T>
             (nameof(Codec), static o => o.Codec?.GetType()),
         ];
         var defaults = new ProducerOptions<T>();
-        return settings.Where(s => !Equals(s.Of(this), s.Of(defaults)) && !Equals(s.Of(this), s.Of(existing))).Select(static s => s.Name);
+        return settings.Where(s => !Equals(s.GetValue(this), s.GetValue(defaults)) && !Equals(s.GetValue(this), s.GetValue(existing)))
+            .Select(static s => s.Name);
     }
 }

@@ -71,7 +71,7 @@ internal sealed class AddressFinder(
                 ];
                 if (answers.Length > 0 || networkChanged)
                     onResults(answers);
-                // Without an answer, retry sooner: there may be no peers yet, or none that supports this protocol.
+                // Without a response, retry sooner: there may be no peers yet, or none that supports this protocol.
                 delay = answers.Length > 0 || delay * 2 > Interval ? Interval : queriedPeers.Count > 0 ? delay * 2 : delay;
                 await _wake.WaitAsync(delay, stop).ConfigureAwait(false);
             }

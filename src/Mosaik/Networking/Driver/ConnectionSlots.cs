@@ -84,7 +84,6 @@ internal sealed class ConnectionSlots(WireProtocol protocol, TaskScheduler sched
         }
     }
 
-    /// <summary>Releases the connection's slot.</summary>
     public void Leave(ITransportConnection connection)
     {
         lock (_lock)

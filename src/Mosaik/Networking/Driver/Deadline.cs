@@ -105,7 +105,6 @@ internal sealed class Deadline : IDisposable
         StartStep();
     }
 
-    /// <summary>The exception for an expired deadline.</summary>
     public MosaikTimeoutException ToException(Exception? cause = null) =>
         new(_phase, _peer, Volatile.Read(ref _expired) == 1 ? _limit : _stallLimit, cause);
 

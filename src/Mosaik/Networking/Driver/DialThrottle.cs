@@ -54,7 +54,6 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
             return _budget.TryReserveAdditional(peer, now);
     }
 
-    /// <summary>Called when a connection attempt to the peer succeeds.</summary>
     public void OnSuccess(PeerId peer)
     {
         lock (_lock)
@@ -64,7 +63,6 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
         }
     }
 
-    /// <summary>Called when the peer connects to this node.</summary>
     public void OnInboundConnection(PeerId peer)
     {
         var now = Now;
@@ -75,7 +73,6 @@ internal sealed class DialThrottle(TimeProvider timeProvider, TaskScheduler sche
         }
     }
 
-    /// <summary>Called when this host's address changes.</summary>
     public void OnAddressChanged()
     {
         lock (_lock)

@@ -35,7 +35,6 @@ internal sealed class FrameBudget
         _scheduler = scheduler;
     }
 
-    /// <summary>The total budget in bytes.</summary>
     public long Capacity { get; }
 
     /// <summary>The number of bytes not currently granted.</summary>
@@ -48,7 +47,6 @@ internal sealed class FrameBudget
         }
     }
 
-    /// <summary>Waits for a permit.</summary>
     public async ValueTask<Permit> AcquireAsync(PeerId peer, long frameLength, CancellationToken cancellationToken)
     {
         // A request above the capacity gets the whole budget. The protocols' frame limits are lower anyway.

@@ -33,7 +33,6 @@ internal sealed class InboundConnection
     public Deadline StartDeadline(CancellationToken cancellationToken) =>
         StartDeadline(Protocol.FirstMessageDeadline, cancellationToken);
 
-    /// <summary>Starts a first-message deadline with a custom limit.</summary>
     public Deadline StartDeadline(TimeSpan limit, CancellationToken cancellationToken)
     {
         var remaining = limit - _context.TimeProvider.GetElapsedTime(_acceptedAt);
@@ -41,7 +40,6 @@ internal sealed class InboundConnection
             _context.TimeProvider, remaining, $"Waiting for the first message of {Protocol}", RemoteId, null, cancellationToken);
     }
 
-    /// <summary>Accepts the peer's stream and wraps it in a link.</summary>
     public ValueTask<Link> AcceptLinkAsync(Deadline deadline, CancellationToken owner) =>
         Link.AcceptAsync(_context, Protocol, Connection, deadline, owner);
 }

@@ -43,13 +43,11 @@ internal sealed class Link : IAsyncDisposable
     /// <summary>The smoothed round-trip time of the path in use; null if unknown.</summary>
     public TimeSpan? Rtt => _state.Connection.Rtt;
 
-    /// <summary>The underlying connection.</summary>
     public ITransportConnection Connection => _state.Connection;
 
     /// <summary>The sending half, which may be used concurrently with the receiving half.</summary>
     public LinkSender Sender { get; }
 
-    /// <summary>The receiving half.</summary>
     public LinkReceiver Receiver { get; }
 
     /// <summary>Opens the link's stream on an outbound connection.</summary>

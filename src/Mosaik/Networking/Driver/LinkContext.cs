@@ -38,7 +38,6 @@ internal sealed class LinkContext
 
     public TimeProvider TimeProvider { get; }
 
-    /// <summary>Runs continuations.</summary>
     public TaskScheduler Scheduler { get; }
 
     public NetworkMetrics Metrics { get; }

@@ -50,7 +50,6 @@ internal sealed class ProtocolRouter : IAsyncDisposable
         _serving = new TaskSet(context.Scheduler);
     }
 
-    /// <summary>The number of inbound connections being served.</summary>
     public int ActiveConnections => _serving.Count;
 
     /// <summary>Registers a protocol's handler. Must be called before <see cref="Start"/>.</summary>

@@ -12,7 +12,6 @@ internal sealed class TaskSet(TaskScheduler scheduler)
     private Exception? _failure;
     private int _running;
 
-    /// <summary>The number of running tasks.</summary>
     public int Count => Volatile.Read(ref _running);
 
     /// <summary>Starts a task, which must handle its own exceptions.</summary>

@@ -17,7 +17,6 @@ internal sealed class FrameBatch
     private readonly List<SharedFrame> _unreferenced = [];
     private byte[]? _joined;
 
-    /// <summary>The number of frames.</summary>
     public int Count { get; private set; }
 
     /// <summary>The total length in bytes, including headers.</summary>

@@ -62,7 +62,6 @@ internal sealed class FramePool
             Return([frame]);
     }
 
-    /// <summary>Returns unreferenced frames to the pool.</summary>
     public void Return(ReadOnlySpan<SharedFrame> frames)
     {
         lock (_lock)

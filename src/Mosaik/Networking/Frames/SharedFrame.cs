@@ -16,7 +16,6 @@ namespace Mosaik.Networking.Frames;
 /// </remarks>
 internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
 {
-    /// <summary>The size of the length prefix in bytes.</summary>
     public const int HeaderLength = 4;
 
     private const int SmallBuffer = 512;
@@ -35,7 +34,6 @@ internal sealed class SharedFrame : IBufferWriter<byte>, ILimitedOutput
         _buffer = _small;
     }
 
-    /// <summary>The pool to which the frame returns.</summary>
     public FramePool Pool { get; }
 
     /// <summary>Header and payload, ready for the transport.</summary>

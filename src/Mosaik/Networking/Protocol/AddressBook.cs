@@ -26,13 +26,11 @@ internal sealed class AddressBook
     /// <summary>The limit on UDP addresses per peer for each source that is not a hint. More addresses would never be tried.</summary>
     internal const int MaxAddresses = 32;
 
-    /// <summary>The maximum number of addresses tried per peer.</summary>
     internal const int MaxResolved = 32;
 
     /// <summary>The limit on peers known only from hints and past connections.</summary>
     internal const int MaxHintPeers = 10_000;
 
-    /// <summary>The maximum number of changes between sweeps.</summary>
     internal const int SweepEvery = 4096;
 
     private const int OutboundPathSource = -1;
@@ -285,7 +283,6 @@ internal sealed class AddressBook
 
         public TimeSpan Updated { get; set; }
 
-        /// <summary>The number of open connections that use this address.</summary>
         public int OpenConnections { get; set; }
 
         public bool IsAlive(TimeSpan now) => OpenConnections > 0 || now < Expiry;

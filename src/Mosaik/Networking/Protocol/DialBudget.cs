@@ -14,13 +14,10 @@ namespace Mosaik.Networking.Protocol;
 /// </remarks>
 internal sealed class DialBudget
 {
-    /// <summary>The sustained number of attempts per second.</summary>
     internal const double Rate = 50;
 
-    /// <summary>The burst size across all peers.</summary>
     internal const double Burst = 200;
 
-    /// <summary>The burst size for one peer.</summary>
     internal const int PeerBurst = 15;
 
     private const int SweepThreshold = 4096;

@@ -3,10 +3,8 @@ namespace Mosaik.Networking.Protocol;
 /// <summary>The result of trying to read a frame from received bytes.</summary>
 internal enum FrameStatus
 {
-    /// <summary>No complete frame yet.</summary>
     Incomplete,
 
-    /// <summary>A complete frame was read.</summary>
     Complete,
 
     /// <summary>The header declares a length above the limit.</summary>

@@ -30,7 +30,6 @@ internal sealed class FrameWriter : IBufferWriter<byte>, ILimitedOutput, IDispos
     /// <inheritdoc/>
     public int MaxValueBytes { get; set; } = int.MaxValue;
 
-    /// <summary>Starts a frame.</summary>
     public void Begin()
     {
         _frameStart = _end;

@@ -52,7 +52,6 @@ internal sealed class HomeRelays
         Publish();
     }
 
-    /// <summary>Records that a relay connected or disconnected.</summary>
     public void OnConnection(string url, bool isConnected)
     {
         if (Array.Find(_relays, r => r.Url == url) is not { } relay)
@@ -97,7 +96,6 @@ internal sealed class HomeRelays
 
         public bool IsConnected { get; set; }
 
-        /// <summary>The number of consecutive failed probes.</summary>
         public int Failures { get; private set; }
 
         /// <summary>The median latency of the recent successful probes, or null if there are none.</summary>

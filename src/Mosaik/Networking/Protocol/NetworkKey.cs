@@ -6,7 +6,7 @@ using Mosaik.Primitives;
 namespace Mosaik.Networking.Protocol;
 
 /// <summary>
-/// The pre-shared network key, and the two messages (offer and answer) with which both sides of a connection prove that they have it
+/// The pre-shared network key, and the two messages (offer and response) with which both sides of a connection prove that they have it
 /// (docs/protocol/links.md#the-network-key). During key rotation, the previous key is also valid.
 /// </summary>
 internal sealed class NetworkKey
@@ -17,7 +17,7 @@ internal sealed class NetworkKey
     /// <summary>The length in bytes of the marker that starts an offer.</summary>
     public const int MarkerLength = sizeof(uint);
 
-    /// <summary>The length in bytes of a proof. An answer consists of one proof.</summary>
+    /// <summary>The length in bytes of a proof. A response consists of one proof.</summary>
     public const int ProofLength = HMACSHA256.HashSizeInBytes;
 
     /// <summary>The length in bytes of the client's offer.</summary>
@@ -35,7 +35,6 @@ internal sealed class NetworkKey
     /// <exception cref="FormatException">A key is invalid.</exception>
     public NetworkKey(string key, string? previous) => _keys = [Derive(key), Derive(previous ?? key)];
 
-    /// <summary>The TLS exporter label.</summary>
     public static ReadOnlySpan<byte> Label => "mosaik.net/key/1"u8;
 
     /// <summary>Normalizes and validates a configured key.</summary>
@@ -46,14 +45,12 @@ internal sealed class NetworkKey
             $"A network key must have at least {MinLength} characters and be hard to guess. Generate one with "
             + "'openssl rand -hex 32'.");
 
-    /// <summary>Returns whether a stream starts with the offer marker.</summary>
     public static bool StartsWithMarker(ReadOnlySpan<byte> first) => BinaryPrimitives.ReadUInt32BigEndian(first) == Marker;
 
     /// <summary>Builds the channel binding, which makes proofs valid only for one connection between these two nodes.</summary>
     public static byte[] CreateBinding(ReadOnlySpan<byte> exported, PeerId dialler, PeerId acceptor) =>
         [.. exported, .. dialler.AsSpan(), .. acceptor.AsSpan()];
 
-    /// <summary>Creates the client's offer.</summary>
     public byte[] CreateOffer(ReadOnlySpan<byte> binding)
     {
         var offer = new byte[OfferLength];
@@ -63,7 +60,7 @@ internal sealed class NetworkKey
         return offer;
     }
 
-    /// <summary>Creates the server's answer, or returns null if the offer matches none of the keys.</summary>
+    /// <summary>Creates the server's response, or returns null if the offer matches none of the keys.</summary>
     public byte[]? CreateAnswer(ReadOnlySpan<byte> binding, ReadOnlySpan<byte> offer)
     {
         foreach (var key in _keys)
@@ -79,7 +76,7 @@ internal sealed class NetworkKey
         return null;
     }
 
-    /// <summary>Returns whether the server's answer matches one of the keys.</summary>
+    /// <summary>Returns whether the server's response matches one of the keys.</summary>
     public bool VerifyAnswer(ReadOnlySpan<byte> binding, ReadOnlySpan<byte> answer) =>
         CryptographicOperations.FixedTimeEquals(answer, ComputeProof(_keys[0], KeySlots, binding))
         || CryptographicOperations.FixedTimeEquals(answer, ComputeProof(_keys[1], KeySlots, binding));

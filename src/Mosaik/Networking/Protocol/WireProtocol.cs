@@ -155,7 +155,6 @@ internal sealed class WireProtocol
     /// <summary>The limit on inbound connections from all peers.</summary>
     public int ConnectionsInTotal { get; private init; } = int.MaxValue;
 
-    /// <summary>The policy for connections that exceed <see cref="ConnectionsPerPeer"/> or <see cref="ConnectionsInTotal"/>.</summary>
     public Overflow WhenFull { get; private init; }
 
     /// <summary>The close code for an invalid frame or an undecodable message.</summary>
@@ -167,10 +166,8 @@ internal sealed class WireProtocol
     /// <summary>The close code for a connection that exceeds a limit.</summary>
     public CloseCode RefusalCode { get; private init; } = CloseCode.Cancelled;
 
-    /// <summary>Whether the application defined this protocol.</summary>
     public bool IsCustom { get; private init; }
 
-    /// <summary>Creates an application-defined protocol with the given limits.</summary>
     public static WireProtocol Custom(
         string alpn, int maxPayload, int connectionsPerPeer = 0, int connectionsInTotal = 0, params ImmutableArray<string> alsoAccepted) =>
         new(alpn, alpn, alsoAccepted)

@@ -68,7 +68,6 @@ internal sealed class QuicTransportConnection(QuicConnection connection) : ITran
     public void ExportKeyingMaterial(ReadOnlySpan<byte> label, ReadOnlySpan<byte> context, Span<byte> output) =>
         connection.ExportKeyingMaterial(label, context, output);
 
-    /// <summary>Converts a QUIC remote endpoint to a relay or IP transport address.</summary>
     public static TransportAddress AddressOf(IPEndPoint remote) =>
         remote is RelayEndPoint relayed ? new TransportAddress.Relay(relayed.Url) : new TransportAddress.Ip(remote);
 

@@ -78,7 +78,7 @@ internal sealed class ComparedMembers
     /// </summary>
     public Member[] Hidden { get; } = [];
 
-    /// <summary>The computed properties that may depend on hidden fields.</summary>
+    /// <summary>The computed properties that may depend on private fields.</summary>
     public Member[] Computed { get; } = [];
 
     private static string NameOf(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;

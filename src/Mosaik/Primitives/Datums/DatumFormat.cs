@@ -42,7 +42,6 @@ public abstract class DatumFormat
     /// </summary>
     public string Name { get; }
 
-    /// <summary>Whether this is <see cref="Postcard"/>.</summary>
     internal bool IsPostcard => this is PostcardFormat;
 
     /// <summary>

@@ -51,8 +51,8 @@ internal static class JsonContracts
         });
 
     /// <summary>
-    /// Whether a deserialized property of a nullable or reference type can be set to null. An annotation alone does not forbid null,
-    /// because applications do store null in non-nullable properties, and their exports must remain importable.
+    /// Whether a deserialized property of a nullable or reference type can be set to null. A non-nullable annotation alone does not forbid
+    /// null, because applications store null in such properties and must be able to import their exported data.
     /// </summary>
     public static bool AcceptsNull(this JsonPropertyInfo property)
     {
@@ -61,7 +61,7 @@ internal static class JsonContracts
         if (property.IsGetNullable || property.Contract()?.Kind is not (JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary))
             return true;
 
-        // A type relies on a collection that it wraps in a getter, or that callers cannot assign.
+        // Null is unsafe for a collection that a getter wraps or that callers cannot assign, because the type assumes that it exists.
         var isWrapped = property.AttributeProvider is PropertyInfo { GetMethod: { } getter, CanWrite: false } && !getter.IsDefined(typeof(CompilerGeneratedAttribute));
         return !isWrapped && property is not { AssociatedParameter: null, AttributeProvider: PropertyInfo { CanWrite: false } or FieldInfo { IsInitOnly: true } };
     }
@@ -102,7 +102,6 @@ internal static class JsonContracts
     /// </summary>
     public static bool IsReadable(this JsonTypeInfo type) => IsReadable(type, []);
 
-    /// <summary>Whether two objects serialize to equivalent JSON.</summary>
     public static bool WritesSame(this JsonTypeInfo type, object? one, object? other) =>
         JsonElement.DeepEquals(JsonSerializer.SerializeToElement(one, type), JsonSerializer.SerializeToElement(other, type));
 

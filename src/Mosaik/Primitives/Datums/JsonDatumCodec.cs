@@ -18,7 +18,6 @@ internal sealed class JsonDatumCodec<T>(JsonTypeInfo<T> type, JsonSerializerOpti
     /// <summary>The user's options.</summary>
     public JsonSerializerOptions Options => type.Options;
 
-    /// <summary>The contract that is used for deserialization.</summary>
     public JsonTypeInfo<T> Reader => field ??= (JsonTypeInfo<T>)reading.GetTypeInfo(typeof(T));
 
     /// <summary>Like <see cref="Reader"/>, but for the underlying type if <typeparamref name="T"/> is a nullable value type.</summary>

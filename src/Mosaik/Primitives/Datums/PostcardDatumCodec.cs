@@ -37,7 +37,6 @@ internal sealed class PostcardDatumCodec<T>(PostcardSerializer serializer) : IDa
     public bool TryDecode(ReadOnlySpan<byte> payload, [MaybeNullWhen(false)] out T datum) =>
         _converter.TryDecode(payload, out datum, Form).IsSuccess;
 
-    /// <summary>Returns the reason why a payload failed to decode.</summary>
     internal string DescribeFailure(ReadOnlySpan<byte> payload)
     {
         try

@@ -8,6 +8,5 @@ internal interface IIdentifier<TSelf> : IEquatable<TSelf>
     /// <summary>Creates an identifier from 32 raw bytes. Returns false if they are not valid for this type.</summary>
     static abstract bool TryFromRaw(ReadOnlySpan<byte> bytes, out TSelf id);
 
-    /// <summary>Copies the 32 bytes.</summary>
     void CopyTo(Span<byte> destination);
 }

@@ -32,6 +32,5 @@ internal static class RecentNames
     /// <summary>Formats an id as <c>prices (3d1d92230f)</c>, or as only the short id if its name is unknown.</summary>
     public static string Describe(UniqueId id) => Find(id) is { } name ? $"{name} ({id:S})" : id.ToString("S", null);
 
-    /// <summary>Whether a string is a valid node or group name.</summary>
     public static bool IsValidName(string text) => text.Length <= MaxLength && !string.IsNullOrWhiteSpace(text) && SettingText.Visible(text) == text;
 }

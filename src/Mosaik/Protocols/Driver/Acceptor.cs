@@ -25,7 +25,7 @@ internal sealed class Acceptor(
     private readonly LinkAuthorizer _authorizer = new(subsystem, protocol.Alpn, options.AcceptIf, options.Tickets);
     private readonly LinkedList<OpenLink> _links = [];
     private readonly CancellationTokenSource _closing = new(); // cancels connections that are not yet admitted
-    private readonly CancellationTokenSource _handlerCancellation = new(); // cancels running handlers
+    private readonly CancellationTokenSource _handlerCancellation = new();
     private readonly Completion _drained = new(subsystem.Scheduler);
     private readonly Completion _stopped = new(subsystem.Scheduler);
     private bool _isStopping;

@@ -62,7 +62,6 @@ internal sealed class ProtocolsSubsystem(LocalNode node, NetworkDiscovery discov
         }
     }
 
-    /// <summary>Removes a listener that has stopped.</summary>
     public void Remove(Acceptor acceptor)
     {
         lock (_lock)

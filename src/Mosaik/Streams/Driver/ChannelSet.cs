@@ -9,9 +9,8 @@ namespace Mosaik.Streams.Driver;
 /// <summary>The channels (subscriptions) of one producer or consumer, and the conditions that observe them.</summary>
 /// <remarks>
 /// Every addition, removal, state change and peer entry update is reported to the registered conditions, in order. Each condition keeps a
-/// tally (a running count of matching channels), so the cost does not depend on the number of channels. A condition is weakly referenced
-/// unless it is being awaited. Condition predicates are the only user code that runs under the lock. Waits complete on the network's
-/// scheduler.
+/// running count of matching channels, so the cost does not depend on the number of channels. A condition is weakly referenced unless it is
+/// being awaited. Condition predicates are the only user code that runs under the lock. Waits complete on the network's scheduler.
 /// </remarks>
 internal sealed class ChannelSet
 {
@@ -27,7 +26,6 @@ internal sealed class ChannelSet
 
     public ChannelSet(TaskScheduler scheduler) => Scheduler = scheduler;
 
-    /// <summary>Runs the continuations of waits.</summary>
     public TaskScheduler Scheduler { get; }
 
     /// <inheritdoc cref="ConditionSource.Time"/>
@@ -53,7 +51,7 @@ internal sealed class ChannelSet
     }
 
     /// <summary>
-    /// Registers the owner's tally and observer. The observer runs under the lock, immediately and after every change. It runs before
+    /// Registers the owner's counter and observer. The observer runs under the lock, immediately and after every change. It runs before
     /// conditions are notified, so that a woken waiter sees the updated online flag.
     /// </summary>
     public void Observe(ChannelTally tally, Action observer)
@@ -143,7 +141,7 @@ internal sealed class ChannelSet
             return action();
     }
 
-    /// <summary>Adds the currently connected channels to a tally. The caller must hold the lock.</summary>
+    /// <summary>Adds the currently connected channels to a counter. The caller must hold the lock.</summary>
     public void InitializeTally(ChannelTally tally)
     {
         foreach (var channel in _channels.Values)
@@ -194,20 +192,20 @@ internal sealed class ChannelSet
         Notify(tally => Apply(tally, channel, wasConnected));
     }
 
-    private void Notify(Action<ChannelTally> count)
+    private void Notify(Action<ChannelTally> update)
     {
-        // A predicate is user code and may start a wait, which registers a new condition. That condition's tally already reflects this
+        // A predicate is user code and may start a wait, which registers a new condition. That condition's counter already reflects this
         // change, so notify only the conditions that were registered before.
-        var known = _conditions.Count;
+        var registeredCount = _conditions.Count;
         _notifying = true;
         if (_ownerTally is { } ownerTally)
-            count(ownerTally);
+            update(ownerTally);
         _observer?.Invoke();
 
         // A condition may complete waits here: their continuations are posted, so none of them runs under the lock.
-        foreach (var condition in LiveConditions(known))
+        foreach (var condition in LiveConditions(registeredCount))
         {
-            count(condition.Tally!); // a registered condition has a tally
+            update(condition.Tally!); // a registered condition has a counter
             condition.OnChanged();
         }
 

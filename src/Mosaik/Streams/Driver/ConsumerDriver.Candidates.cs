@@ -87,7 +87,7 @@ internal sealed partial class ConsumerDriver<T>
                     while (producers.TryTake(out var delta))
                         Apply(delta!, rtts); // not null if TryTake succeeds
                     while (mismatched is not null && mismatched.TryTake(out var delta))
-                        ReportMismatch(delta!, Options.Mismatch!, formatGuard!); // mismatched is non-null only if Mismatch is set
+                        ReportMismatch(delta!, Options.Mismatch!, formatGuard!); // this feed exists only if Mismatch is set
                     EvaluateDue(rtts);
                     if (producers.IsEnded)
                         break;

@@ -87,18 +87,14 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
     /// <summary>The messages that the application has not read yet.</summary>
     public Mailbox<Delivery<T>> Queue { get; }
 
-    /// <summary>The channels to all producers.</summary>
     public ChannelSet Channels { get; }
 
     public StreamWhen When { get; }
 
-    /// <summary>Metric labels, built once.</summary>
     public ref readonly TagList Labels => ref _labels;
 
-    /// <summary>The access rules for producers.</summary>
     public PeerRules Rules { get; }
 
-    /// <summary>Whether the online condition holds.</summary>
     public bool IsOnline => _online;
 
     /// <summary>The number of messages that the application has read.</summary>
@@ -120,7 +116,6 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         }
     }
 
-    /// <summary>Creates the reconnection backoff for a new subscription.</summary>
     public IBackoff NewBackoff()
     {
         try
@@ -200,7 +195,6 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
         return new ValueTask<bool>(true);
     }
 
-    /// <summary>Invokes the application's loss callback.</summary>
     public void ReportLoss(PeerId producer, DatumLossCause cause, string message)
     {
         try
@@ -226,7 +220,6 @@ internal sealed partial class ConsumerDriver<T> : IConsumerWorker, IAsyncDisposa
             Context.Metrics.ProducersConnected(StreamId, Labels, -1);
     }
 
-    /// <summary>Creates the exception for reads after the consumer has closed.</summary>
     public ChannelClosedException ClosedException() => StreamClosedException.Of(StreamId, Name, Context.IsStopping, Context.Failure());
 
     /// <summary>Completes when the consumer is closed and its queue is empty.</summary>

@@ -7,8 +7,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Streams.Driver;
 
 /// <summary>
-/// Reports peers whose messages a consumer cannot receive because the peers use another format. If the application has not chosen its
-/// format, the guard also halts the rolling update that introduces the difference.
+/// Reports producers whose messages a consumer cannot receive because they use another serialization format. If the application has not set
+/// its format explicitly, the node also reports not ready, which halts the rolling update that caused the mismatch.
 /// </summary>
 internal sealed class FormatGuard(StreamContext context, StreamId stream, FormatMismatch mismatch) : IReadinessComponent, IDisposable
 {
@@ -22,7 +22,7 @@ internal sealed class FormatGuard(StreamContext context, StreamId stream, Format
 
     private IEnumerable<PeerInfo> Producers => context.Discovery.Catalog.PeersOf(mismatch.Id).Where(peer => peer.Id != context.LocalId && !peer.Entry.HasStream(stream));
 
-    /// <summary>Starts reporting. The consumer calls this method at the first mismatch, so that other consumers add no work to health checks.</summary>
+    /// <summary>Registers the health checks. Called at the first mismatch, so that consumers without a mismatch add no overhead.</summary>
     public void Activate()
     {
         if (_findings is not null)

@@ -50,7 +50,6 @@ internal sealed class InProcessConnection : ITransportConnection, ITransportStre
     /// <inheritdoc/>
     public TransportStreamDirection Direction => TransportStreamDirection.Bidirectional;
 
-    /// <summary>Creates both sides of a connection.</summary>
     public static (InProcessConnection Dialler, InProcessConnection Acceptor) CreatePair(PeerId node, TaskScheduler scheduler)
     {
         var (toServer, toClient, closed) = (new InProcessPipe(scheduler), new InProcessPipe(scheduler), new Completion<Closing>(scheduler));

@@ -70,7 +70,6 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
     /// <summary>The messages waiting to be written.</summary>
     public Backlog Backlog { get; }
 
-    /// <summary>The pending flushes.</summary>
     public FlushWaiters Flushes { get; }
 
     /// <summary>
@@ -261,7 +260,7 @@ internal sealed class OutgoingSubscription<T> : IBacklogOwner
             : WritePartsAsync(bytes);
     }
 
-    /// <summary>Writes a large message in parts and reports progress after each, so that a slow path is not mistaken for a stall.</summary>
+    /// <summary>Writes a large message in chunks and reports progress after each, so that a slow path is not mistaken for a stall.</summary>
     private async ValueTask WritePartsAsync(ReadOnlyMemory<byte> frame)
     {
         for (var offset = 0; offset < frame.Length; offset += PartBytes)

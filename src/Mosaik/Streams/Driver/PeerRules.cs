@@ -36,7 +36,6 @@ internal sealed class PeerRules
     /// <summary>Whether there are no rules, so that all peers are allowed.</summary>
     public bool AreEmpty => _predicate is null && _tickets.Length == 0;
 
-    /// <summary>Evaluates the rules for a peer entry and a round-trip time.</summary>
     public PeerVerdict Evaluate(PeerEntry entry, TimeSpan? rtt)
     {
         if (AreEmpty)

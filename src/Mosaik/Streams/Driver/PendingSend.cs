@@ -38,6 +38,5 @@ internal sealed class PendingSend<T>
     /// <summary>This send's element in the linked send queue. Null once the send has completed or been withdrawn.</summary>
     public LinkedListNode<PendingSend<T>>? Node { get; set; }
 
-    /// <summary>Completes the sender's wait.</summary>
     public Completion Completion { get; }
 }

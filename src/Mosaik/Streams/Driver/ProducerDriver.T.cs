@@ -43,7 +43,7 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     private volatile bool _online;
     private volatile bool _closed;
     private int _handles = 1;
-    private (long Datums, long Bytes, long Missed) _closedTotals; // totals of closed subscriptions
+    private (long Datums, long Bytes, long Missed) _closedTotals;
 
     /// <summary>Creates a stream with one open handle.</summary>
     public ProducerDriver(StreamContext context, StreamId streamId, StreamId? alias, ProducerOptions<T> options)
@@ -100,23 +100,19 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
         }
     }
 
-    /// <summary>The channels of all consumers.</summary>
     public ChannelSet Channels { get; }
 
-    /// <summary>Whether the online condition holds.</summary>
     public bool IsOnline => _online;
 
     /// <summary>Tracks the consumers' peer entries for channel conditions.</summary>
     internal ConsumerEntries Entries { get; }
 
-    /// <summary>Metric labels, built once.</summary>
     internal TagList Labels { get; }
 
     internal StreamContext Context => _context;
 
     public StreamWhen When { get; }
 
-    /// <summary>The options with which the stream was created.</summary>
     public ProducerOptions<T> Options => _options;
 
     /// <summary>Adds a handle. Returns false if the last handle has already been closed.</summary>
@@ -170,7 +166,6 @@ internal sealed partial class ProducerDriver<T> : ProducerDriver
     /// <summary>Completes when a closed stream has drained and all its links are closed.</summary>
     public ValueTask WhenClosedAsync() => _whenClosed.WaitAsync();
 
-    /// <summary>Creates the exception for calls on a closed stream.</summary>
     public ChannelClosedException ClosedException() => StreamClosedException.Of(StreamId, Name, _context.IsStopping, _context.Failure());
 
     /// <summary>Waits until the current consumers have acknowledged all messages accepted before the call.</summary>

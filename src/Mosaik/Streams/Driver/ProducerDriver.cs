@@ -25,7 +25,6 @@ internal abstract class ProducerDriver
     /// <summary>The stream's counters, including consumers that have left.</summary>
     public abstract StreamTrafficCounters Counters { get; }
 
-    /// <summary>The lag of each consumer.</summary>
     public abstract IReadOnlyList<ConsumerLag> Lags { get; }
 
     /// <summary>Authorizes a consumer after a valid handshake, and then sends to it until either side closes.</summary>

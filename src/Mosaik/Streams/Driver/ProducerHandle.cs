@@ -5,7 +5,6 @@ internal sealed class ProducerHandle
 {
     private int _closed;
 
-    /// <summary>Whether the handle was disposed.</summary>
     public bool IsClosed => Volatile.Read(ref _closed) != 0;
 
     /// <summary>Closes the handle. Returns true only for the first call.</summary>

@@ -28,7 +28,6 @@ internal sealed class StreamContext(NetworkDiscovery discovery, ILogger logger) 
 
     public bool RejectsUnsafeTickets { get; init; }
 
-    /// <summary>The frame pool for encoded messages.</summary>
     public FramePool Frames { get; } = new();
 
     public FailureDetector FailureDetector => LazyInitializer.EnsureInitialized(ref field, () => new FailureDetector(this));

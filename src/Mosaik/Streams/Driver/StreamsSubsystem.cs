@@ -20,7 +20,6 @@ internal sealed class StreamsSubsystem : ISubsystem
     /// <inheritdoc/>
     public string Name => "streams";
 
-    /// <summary>The public streams API.</summary>
     public NetworkStreams Streams { get; }
 
     /// <inheritdoc/>

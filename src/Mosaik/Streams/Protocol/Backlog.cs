@@ -47,7 +47,7 @@ internal sealed class Backlog
     private readonly int _maxRing;
     private readonly InFlightFrames _inFlight = new();
     private readonly SmallFrameRing _copies = new();
-    private (SharedFrame? Frame, int Length)[] _ring; // an entry without a frame is in _copies
+    private (SharedFrame? Frame, int Length)[] _ring; // an entry without a frame is stored in _smallFrames
     private int _head;
     private int _waiting;
     private int _taken;

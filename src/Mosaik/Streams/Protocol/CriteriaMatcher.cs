@@ -24,7 +24,6 @@ internal sealed class CriteriaMatcher<T>
 
     private CriteriaMatcher(Criteria criteria, MemberMatcher<T>[] members) => (Criteria, _members) = (criteria, members);
 
-    /// <summary>The source filter.</summary>
     public Criteria Criteria { get; }
 
     /// <summary>Compiles a non-empty filter.</summary>
@@ -80,7 +79,6 @@ internal sealed class CriterionPreparation<T>(Criterion criterion) : TypeShapeVi
 
     public CriteriaOutcome Outcome { get; private set; } = CriteriaOutcome.Unsupported;
 
-    /// <summary>The reason for the failure.</summary>
     public string Problem { get; private set; } = "";
 
     /// <summary>Sets <see cref="Outcome"/> and either <see cref="Matcher"/> or <see cref="Problem"/>.</summary>

@@ -15,7 +15,6 @@ internal sealed class InFlightFrames
     private long _end;
     private long _count;
 
-    /// <summary>Appends a frame.</summary>
     public void Add(int length)
     {
         if (length != _newest.Length && _newest.Count > 0)

@@ -25,7 +25,6 @@ internal struct PublishEffects
 
     public readonly bool HasWritersToWake => _first is not null;
 
-    /// <summary>Records a writer to wake.</summary>
     public void Wake(Backlog backlog)
     {
         if (_first is null)
@@ -52,7 +51,6 @@ internal struct PublishEffects
     /// </summary>
     public void PreferInlineWrite(TimeSpan now) => _writesInline = _first?.TryBeginInlineWrite(now) == true;
 
-    /// <summary>Records a subscription to disconnect.</summary>
     public void Drop(IBacklogOwner owner) => (_drop ??= []).Add(owner);
 
     /// <summary>Applies the effects. The caller must not hold the producer's lock.</summary>

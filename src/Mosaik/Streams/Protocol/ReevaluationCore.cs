@@ -35,7 +35,7 @@ internal sealed class ReevaluationCore<TKey>
             _peers[key] = peer = new Peer();
         peer.EvaluatedAt = now;
         peer.DependsOnRtt = dependsOnRtt;
-        peer.IsMarked = false; // a stale entry in the marked queue is skipped
+        peer.IsMarked = false; // a stale entry in the immediate queue is skipped
         Schedule(key, peer, expiresAt);
         CheckInvariants();
     }

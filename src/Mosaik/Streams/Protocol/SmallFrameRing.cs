@@ -14,7 +14,7 @@ internal sealed class SmallFrameRing
 
     private byte[] _bytes = [];
 
-    // Logical byte offsets, which IndexOf maps into the ring. The writer reads the bytes between _freed and _taken without the lock.
+    // Logical byte offsets, which IndexOf maps into the ring. The writer reads from _freedOffset to _takenOffset without the lock.
     private long _freed, _taken, _end;
 
     /// <summary>Appends a copy of a frame. Returns false if the frame is too large or the ring is full.</summary>

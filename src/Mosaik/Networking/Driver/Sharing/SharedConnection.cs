@@ -69,7 +69,6 @@ internal sealed class SharedConnection
     /// <summary>The timestamp at which any of the links last received data.</summary>
     public long LastReceivedAt => Volatile.Read(ref _lastReceivedAt);
 
-    /// <summary>Whether new links can be opened.</summary>
     public bool IsOpen => !Volatile.Read(ref _isClosing) && Connection.CloseInfo is null;
 
     /// <summary>Opens a stream for a link, waiting until the peer's stream limit allows it.</summary>

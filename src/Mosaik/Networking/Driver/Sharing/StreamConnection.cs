@@ -19,7 +19,6 @@ internal sealed class StreamConnection(SharedConnection shared, ITransportStream
     private readonly Completion<TransportCloseInfo> _closed = new(shared.Context.Scheduler);
     private int _isStreamClaimed;
 
-    /// <summary>The connection that carries this stream.</summary>
     public SharedConnection Shared => shared;
 
     public bool HasReceivedData { get; private set; }

@@ -11,7 +11,6 @@ namespace Mosaik.Networking.Protocol.Routers;
 /// <param name="Round">In the client's offer, the number of earlier attempts with this peer that have failed.</param>
 internal sealed record GuessOffer(NatObservation Observation, byte Round)
 {
-    /// <summary>The encoded length in bytes.</summary>
     public const int Length = 8;
 
     /// <summary>The number of ports that the opening side opens.</summary>
@@ -46,7 +45,6 @@ internal sealed record GuessOffer(NatObservation Observation, byte Round)
         return first != second ? first > second : first == NatBehavior.Unknown ? dialler.Round % 2 == 0 : null;
     }
 
-    /// <summary>Encodes the offer.</summary>
     public byte[] Write() => [(byte)Observation.Behavior, Round, .. Observation.Address.Address.GetAddressBytes(), (byte)(Observation.Address.Port >> 8), (byte)Observation.Address.Port];
 
     /// <summary>

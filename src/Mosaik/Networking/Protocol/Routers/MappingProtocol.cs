@@ -5,7 +5,6 @@ namespace Mosaik.Networking.Protocol.Routers;
 /// </summary>
 internal abstract class MappingProtocol
 {
-    /// <summary>The protocol's display name.</summary>
     public abstract string Name { get; }
 
     /// <summary>The request to send next.</summary>

@@ -53,7 +53,6 @@ internal sealed class PortGuessSchedule(PeerId self)
         return _isAccepting = true;
     }
 
-    /// <summary>Records a direct path to a peer.</summary>
     public void OnFound(PeerId peer, IPEndPoint path) => GetOrAddEntry(peer).Path = path;
 
     /// <summary>Records the outcome of an attempt, and schedules the cooldown and the next attempt.</summary>

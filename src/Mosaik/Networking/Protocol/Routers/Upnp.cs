@@ -31,7 +31,7 @@ internal sealed class Upnp(RandomSource random) : MappingProtocol
     ];
 
     private MappingTarget _target = null!;    // set by BeginMapping
-    private Uri _description = null!;       // set before Stage.Describing
+    private Uri _description = null!;       // set before Stage.FetchingDescription
     private Queue<Service> _services = [];  // the head is the service being tried
     private (Service Service, int Port)? _granted;
     private Stage _stage;

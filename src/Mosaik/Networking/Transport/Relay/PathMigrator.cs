@@ -44,7 +44,7 @@ internal sealed class PathMigrator(
     private readonly long _epoch = options.TimeProvider.GetTimestamp();
     private CancellationTokenSource _restart = new();
     private int _mustRestart;
-    private TimeSpan _pathStartedAt;    // when the connection started using its current path
+    private TimeSpan _pathStartedAt;
 
     public PeerId Peer => peer;
 
@@ -113,7 +113,7 @@ internal sealed class PathMigrator(
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, restart, stop);
         try
         {
-            await connection.TryMoveAsync(target!, linked.Token).ConfigureAwait(false); // not null if TryNext succeeds
+            await connection.TryMoveAsync(target!, linked.Token).ConfigureAwait(false); // not null if TryGetNextAttempt succeeds
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {

@@ -33,10 +33,8 @@ internal sealed class RelayEndPoint : IPEndPoint
     /// <inheritdoc/>
     public override AddressFamily AddressFamily => AddressFamily.Unspecified;
 
-    /// <summary>The relay's URL.</summary>
     public string Url { get; }
 
-    /// <summary>The peer that is reached through the relay.</summary>
     public PeerId Peer { get; }
 
     /// <summary>Returns the relay's URL, because the synthetic address would be misleading.</summary>

@@ -152,7 +152,6 @@ internal sealed class RelayPaths : IAsyncDisposable
     /// <summary>Starts closing all connections without waiting.</summary>
     public void Abort() => _stop.Cancel();
 
-    /// <summary>Closes all connections.</summary>
     public async ValueTask DisposeAsync()
     {
         Abort();

@@ -61,7 +61,6 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
             entry.UsedAt = now;
     }
 
-    /// <summary>The connection to a relay, if there is one.</summary>
     public IRelayConnection? Find(string url) => _entries.GetValueOrDefault(url)?.Connection;
 
     /// <summary>Sets the home relays. A former home relay stays connected while it is in use.</summary>
@@ -87,7 +86,6 @@ internal sealed class RelayPool(IRelayNetwork network, SecretKey identity, Func<
         return evicted;
     }
 
-    /// <summary>Removes and returns all connections.</summary>
     public IReadOnlyList<IRelayConnection> TakeAll()
     {
         foreach (var url in _entries.Keys.ToArray())

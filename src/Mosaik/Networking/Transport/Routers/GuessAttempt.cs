@@ -140,13 +140,13 @@ internal sealed class GuessAttempt(QuicEndpoint endpoint, IPAddress local, Trans
     private void OnReceived(IPEndPoint from, ReadOnlySpan<byte> datagram, IPEndPoint? port)
     {
         if (Volatile.Read(ref _expected) is { } expected && expected.AtMainPort == (port is null) && from.Address.Equals(expected.From)
-            && CryptographicOperations.FixedTimeEquals(datagram, expected.PunchProbe) && Interlocked.CompareExchange(ref _hit, new Hit(from, port), null) is null)
+            && CryptographicOperations.FixedTimeEquals(datagram, expected.Payload) && Interlocked.CompareExchange(ref _hit, new Hit(from, port), null) is null)
         {
             _wake.Set();
         }
     }
 
-    private sealed record ExpectedProbe(IPAddress From, byte[] PunchProbe, bool AtMainPort);
+    private sealed record ExpectedProbe(IPAddress From, byte[] Payload, bool AtMainPort);
 
     private sealed record Hit(IPEndPoint From, IPEndPoint? Port);
 

@@ -26,7 +26,6 @@ internal sealed class PortGuesser(
     /// <summary>The protocol name. Rust nodes do not support it.</summary>
     public const string Alpn = "/mosaik/ports/1";
 
-    /// <summary>Application close codes.</summary>
     private const ulong Done = 0, Busy = 1;
 
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(6);

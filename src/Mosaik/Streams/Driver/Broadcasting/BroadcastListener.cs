@@ -47,7 +47,6 @@ internal sealed class BroadcastListener<T> : IReceiveHooks<Speech<T>>, IAsyncDis
         });
     }
 
-    /// <summary>The senders that are currently connected.</summary>
     public IEnumerable<PeerId> Senders => _consumer.Producers.Where(static channel => channel.IsConnected).Select(static channel => channel.ProducerId);
 
     /// <summary>Reads the next message or gap marker, if one is available.</summary>

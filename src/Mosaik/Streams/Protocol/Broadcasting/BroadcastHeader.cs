@@ -30,10 +30,9 @@ internal enum BroadcastFrameKind : byte
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct BroadcastHeader(BroadcastFrameKind Kind, ulong Sequence, TimeSpan Age = default, ulong Session = 0)
 {
-    /// <summary>The length of a Datum or Departure header.</summary>
+    /// <summary>The length of a Message or Departure header.</summary>
     public const int DatumLength = 1 + sizeof(ulong);
 
-    /// <summary>The length of a Replay header.</summary>
     public const int ReplayLength = DatumLength + sizeof(uint);
 
     private const int OpeningLength = ReplayLength + sizeof(ulong);
@@ -55,7 +54,6 @@ internal readonly record struct BroadcastHeader(BroadcastFrameKind Kind, ulong S
         return true;
     }
 
-    /// <summary>Writes the header at the start of a buffer.</summary>
     public void Write(Span<byte> message)
     {
         message[0] = (byte)Kind;

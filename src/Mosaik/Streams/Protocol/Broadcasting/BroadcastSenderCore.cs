@@ -24,7 +24,7 @@ internal sealed class BroadcastSenderCore(ulong session)
     /// <summary>
     /// Higher replay buffer limits that apply right after the broadcast is opened, while the first listeners may still be connecting.
     /// </summary>
-    public (TimeSpan Until, int Datums, long Bytes) JoinLimits { get; init; }
+    public (TimeSpan Until, int MaxMessages, long MaxBytes) JoinLimits { get; init; }
 
     /// <summary>Returns whether a message was sent within <see cref="MaxRecentAge"/>.</summary>
     public bool HasRecent(TimeSpan now) => _lastSequence > 0 && now - _lastSentAt <= MaxRecentAge;
@@ -74,7 +74,7 @@ internal sealed class BroadcastSenderCore(ulong session)
     public void Trim(TimeSpan now)
     {
         var (maxDatums, maxBytes) = now < JoinLimits.Until
-            ? (Math.Max(JoinLimits.Datums, MaxRecentDatums), Math.Max(JoinLimits.Bytes, MaxRecentBytes))
+            ? (Math.Max(JoinLimits.MaxMessages, MaxRecentDatums), Math.Max(JoinLimits.MaxBytes, MaxRecentBytes))
             : (MaxRecentDatums, MaxRecentBytes);
         while (_recent.TryPeek(out var oldest)
             && (_recent.Count > maxDatums || _recentBytes > maxBytes || now - oldest.SentAt > MaxRecentAge))

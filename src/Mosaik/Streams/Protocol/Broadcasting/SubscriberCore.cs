@@ -143,7 +143,7 @@ internal sealed class SubscriberCore(ulong lastEpoch)
                 known = Math.Min(known, sender.Acknowledged);
         }
 
-        // Once HoldTime has passed since a change, every lease granted before the change has expired.
+        // Once LeaseHoldTime has passed since a change, every lease granted before the change has expired.
         while (_unconfirmed.TryPeek(out var oldest) && (oldest.Version <= known || now >= oldest.At + HoldTime))
             Confirmed = _unconfirmed.Dequeue().Version;
         Invariant.Holds(Confirmed + (ulong)_unconfirmed.Count == _version);
@@ -157,7 +157,6 @@ internal sealed class SubscriberCore(ulong lastEpoch)
         /// <summary>The indexes of the bitmap words that have changed and have not been sent yet.</summary>
         public SortedSet<ushort> ChangedWords => changed;
 
-        /// <summary>Whether an update is to be sent now.</summary>
         public bool IsUpdateDue { get; set; } = true;
 
         /// <summary>The value to echo in the grant for a pending lease request, or null if no request is pending.</summary>
