@@ -83,8 +83,8 @@ public sealed partial class MosaikBuilder
     /// <summary>
     /// Returns the group key from the configuration or from <paramref name="key"/>. If neither is set and the network has a network key,
     /// the group key is derived from the group's name, which is safe because unauthorized nodes cannot join. The network key is not an
-    /// input to the derivation, so the group's data survives key rotation. Call <c>OptionsOf</c> first, so that a misspelled <c>Key</c>
-    /// setting is reported as unknown.
+    /// input to the derivation, so the group's data survives key rotation. Call <c>ReadGroupOptions</c> first, so that a misspelled
+    /// <c>Key</c> setting is reported as unknown.
     /// </summary>
     private static GroupKey KeyOf(NodeStarter starter, string name, GroupKey? key) =>
         SectionOf(starter, name).Value("Key", GroupKey.FromSecret, null) ?? key

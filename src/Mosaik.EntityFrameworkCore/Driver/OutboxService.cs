@@ -36,7 +36,7 @@ internal sealed class OutboxService<TContext> : EagerBackgroundService, IHostedL
     /// <summary>Starts forwarding after all hosted services have started, because one of those services may create the tables.</summary>
     public async Task StartedAsync(CancellationToken cancellationToken)
     {
-        // A design-time tool has a throwaway node, whose queues would swallow the jobs of a real database.
+        // A design-time tool runs a temporary node. Jobs forwarded to that node from a real database would be lost.
         if (_provider.IsDesignTime)
             return;
         await _outbox.Value.Store.ValidateAsync().ConfigureAwait(false);

@@ -1,8 +1,8 @@
 namespace Mosaik.Hosting.Driver;
 
 /// <summary>
-/// Delays background work until the node's data is usable. A readiness probe shields request handlers from collections that are still
-/// empty, but jobs and leadership arrive without a load balancer.
+/// Delays background work until the node's data is usable. A readiness probe keeps HTTP requests away from collections that are still
+/// empty, but has no effect on jobs and leader-only services.
 /// </summary>
 internal sealed class DataReadiness(IServiceProvider provider, NodeRegistration node)
 {

@@ -13,7 +13,6 @@ internal static class HostServices
 {
     extension(IServiceProvider provider)
     {
-        /// <summary>The clock for delays and timeouts.</summary>
         public TimeProvider Clock => provider.GetService<TimeProvider>() ?? TimeProvider.System;
 
         public bool IsDevelopment => provider.GetService<IHostEnvironment>()?.IsDevelopment() == true;

@@ -57,8 +57,8 @@ internal sealed class LeaderJob(IServiceProvider provider, string name, Func<ISe
     }
 
     /// <summary>
-    /// A leader whose data stays unusable steps down, so that a broken release does not keep the service from the healthy replicas. The
-    /// wait grows, because all replicas may be waiting for the same data.
+    /// Waits until this node is the leader and its data is usable. A leader whose data stays unusable steps down, so that a healthy replica
+    /// can run the service. The timeout doubles, because all replicas may be waiting for the same data.
     /// </summary>
     private async Task WaitUntilReadyLeaderAsync(GroupLeadership leadership, DataReadiness readiness, CancellationToken stop)
     {

@@ -19,14 +19,14 @@ internal sealed class LeaderJobSupervisor(IServiceProvider provider, NodeRegistr
     private readonly CancellationTokenSource _stop = new(), _abort = new(), _disposed = new();
     private Task? _stopped;
 
-    /// <summary>Runs <paramref name="job"/> whenever this node is the leader.</summary>
+    /// <summary>Runs the service whenever this node is the leader.</summary>
     public void Start(LeaderJob job)
     {
         lock (_lock)
             _work.Add(job.RunAsync(_leadership, new DataReadiness(provider, node), _stop.Token, _abort.Token));
     }
 
-    /// <summary>Stops all jobs and then steps down.</summary>
+    /// <summary>Stops all services and then steps down.</summary>
     /// <param name="cancellationToken">The host's token, which is canceled when the shutdown is no longer graceful.</param>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
@@ -38,8 +38,8 @@ internal sealed class LeaderJobSupervisor(IServiceProvider provider, NodeRegistr
     }
 
     /// <summary>
-    /// Cancels the jobs, in case the host was disposed without being stopped. The token sources are not disposed, because they own no
-    /// timers and running jobs may still use them.
+    /// Cancels the services, in case the host was disposed without being stopped. The token sources are not disposed, because they own no
+    /// timers and running services may still use them.
     /// </summary>
     public void Dispose()
     {

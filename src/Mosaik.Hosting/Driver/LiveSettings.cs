@@ -17,7 +17,6 @@ internal sealed class LiveSettings(string name, Func<CollectionOptions, Collecti
 
     public string Name => name;
 
-    /// <summary>Returns all live settings sources of a host.</summary>
     public static IEnumerable<LiveSettings> Of(IServiceProvider provider) => Of(provider.GetService(typeof(IConfiguration)) as IConfiguration);
 
     public IConfigurationProvider Build(IConfigurationBuilder builder) => this;

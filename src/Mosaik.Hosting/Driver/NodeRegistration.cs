@@ -23,7 +23,6 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
 
     public string? Network { get; private set; } = network;
 
-    /// <summary>The registration of each work queue by name.</summary>
     public Dictionary<string, object> WorkQueues { get; } = new(StringComparer.Ordinal);
 
     /// <summary>Whether <c>AddMosaikCluster</c> was called. Any module may call that method, so the value is final only when the host is built.</summary>
@@ -43,7 +42,6 @@ internal sealed class NodeRegistration(string? key, string section, string? netw
     /// <summary>The serialization format passed to <c>UseFormat</c>, or null to use the format from the configuration.</summary>
     public DatumFormat? Format { get; set; }
 
-    /// <summary>Applies the application's callbacks to <paramref name="options"/>.</summary>
     public NetworkOptions Configure(NetworkOptions options) => _callbacks.Aggregate(options, static (current, callback) => callback?.Invoke(current) ?? current);
 
     /// <summary>Adds the network name and the callback of another module's registration of the same node.</summary>

@@ -27,7 +27,6 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
 
     public SettingsSection Section { get; } = new(provider.GetService<IConfiguration>(), registration.Section);
 
-    /// <summary>The node's settings, read on first access.</summary>
     public NodeSettings Settings => field ??= NodeSettings.Read(Section);
 
     /// <summary>The options that the node was started with, or null before the start.</summary>
@@ -36,10 +35,8 @@ internal sealed class NodeStarter(IServiceProvider provider, NodeRegistration re
     /// <summary>The Development defaults of <c>AddMosaikCluster</c>, or null if they do not apply.</summary>
     public DevelopmentNode? Development { get; private set; }
 
-    /// <summary>The default safety mode for collections and groups.</summary>
     public Safety DefaultSafety => Network.Groups.DefaultSafety;
 
-    /// <summary>The default serialization format for collections and groups.</summary>
     public DatumFormat DefaultFormat => Network.Groups.Context.DefaultFormat;
 
     /// <summary>The running node.</summary>

@@ -58,7 +58,7 @@ internal sealed class WorkQueueService<T>(IServiceProvider provider, NodeRegistr
         var queue = _queue = (WorkQueue<T>)component.Open(provider);
         try
         {
-            // A release that never becomes ready must not even register, because its subscriptions and schedules would take effect.
+            // Wait before registering, so that the subscriptions and schedules of a release that never becomes ready do not take effect.
             while (await new DataReadiness(provider, node).WaitAsync(TimeSpan.FromMinutes(1), stoppingToken).ConfigureAwait(false) is { } reason)
             {
                 if (_workers.Count + registration.Schedules.Count > 0)

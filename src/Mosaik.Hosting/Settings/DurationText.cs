@@ -21,7 +21,6 @@ internal static class DurationText
         return isValid;
     }
 
-    /// <summary>Formats a duration for display, in a unit that suits its size.</summary>
     public static string Format(TimeSpan duration) => duration switch
     {
         { TotalSeconds: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMilliseconds:0.#} ms"),

@@ -47,7 +47,7 @@ public partial class Group<TCommand, TQuery, TResult>
 
     /// <summary>
     /// Sends one request to the leader to seal the group (make it read-only). Returns a sentence fragment that explains why sealing is
-    /// currently impossible, or null if no obstacle is known.
+    /// currently impossible, or null if no blocker is known.
     /// </summary>
     internal async ValueTask<string?> RequestSealAsync()
     {

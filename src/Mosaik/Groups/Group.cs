@@ -111,7 +111,6 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
     /// <inheritdoc cref="GroupShutdown.Failure"/>
     internal Exception? Failure => _driver.Failure;
 
-    /// <summary>Whether this node has been online in the group, now or before.</summary>
     internal bool HasBeenOnline => Status.TimesOnline > 0;
 
     /// <summary>
@@ -276,7 +275,6 @@ public partial class Group<TCommand, TQuery, TResult> : IAsyncDisposable, IDispo
             "At least one command is required.", nameof(commands));
     }
 
-    /// <summary>Encodes and queues the commands synchronously, and returns a task for the result.</summary>
     private ValueTask<LogRange> ObserveAsync(TCommand[] commands, SubmitMode mode, RetrySettings retry, CancellationToken cancellationToken)
     {
         var call = Submit(commands, mode, retry, deduplicated: null, cancellationToken);

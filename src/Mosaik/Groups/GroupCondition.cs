@@ -31,7 +31,6 @@ public readonly record struct GroupCondition : IEquatable<GroupCondition>
     /// <summary>Gets whether the condition is currently met.</summary>
     public bool IsMet => _isMet is not null && _isMet() != _inverted;
 
-    /// <summary>The node's clock.</summary>
     internal TimeProvider Time => _time ?? TimeProvider.System;
 
     /// <summary>Returns the negation of this condition.</summary>

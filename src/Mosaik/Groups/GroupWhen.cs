@@ -100,7 +100,6 @@ public sealed class GroupWhen
 
     private GroupCondition OnMember(Func<GroupStatus, bool> predicate) => GroupCondition.On(_status, predicate, GetDivergenceError);
 
-    /// <summary>Returns the exception for waiters if this node has diverged, and otherwise null.</summary>
     private GroupDivergedException? GetDivergenceError(GroupStatus status) =>
         status.State == GroupState.Diverged ? new GroupDivergedException(_group, status.Core.DivergedAt ?? status.Committed) : null;
 }

@@ -29,7 +29,6 @@ public readonly record struct LeadershipPreference
     /// </summary>
     internal static LeadershipPreference StandIn => new(0, isObserver: true) { StandsIn = true };
 
-    /// <summary>Whether this preference is <see cref="StandIn"/>.</summary>
     internal bool StandsIn { get; private init; }
 
     /// <summary>Gets the multiplier for the node's election timeouts, which is 1 for <see cref="Normal"/>.</summary>

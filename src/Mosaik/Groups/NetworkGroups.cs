@@ -48,7 +48,6 @@ public sealed class NetworkGroups
     /// <summary>Completes when the node joins its first group.</summary>
     internal Completion FirstJoined { get; }
 
-    /// <summary>The drivers of the currently joined groups.</summary>
     internal GroupDriver[] Drivers
     {
         get
@@ -154,7 +153,6 @@ public sealed class NetworkGroups
     /// <exception cref="NetworkClosedException">The node is stopping.</exception>
     public Group<Unit, Unit, Unit> Join(GroupKey key, GroupOptions? options = null) => Join(key, new NoOp(), options);
 
-    /// <summary>Returns the driver of a joined group, or null.</summary>
     internal GroupDriver? Find(GroupId group) => Context.Definitions.Find(group);
 
     internal void OnCatalogUpdate(CatalogUpdate update)

@@ -92,7 +92,6 @@ public abstract record Safety
         _ => null,
     };
 
-    /// <summary>Whether a peer may be a voter.</summary>
     internal virtual bool Admits(PeerId peer) => true;
 
     /// <summary>Validates the mode's parameters.</summary>

@@ -53,9 +53,9 @@ public sealed record ConsumerGroupStatistics
 
     internal long Enqueued { get; init; }
 
-    /// <summary>The failed attempts that this replica has applied since the last completed job.</summary>
+    /// <summary>The number of failed attempts that this replica has seen since the last completed job.</summary>
     internal long FailuresSinceCompletion { get; init; }
 
-    /// <summary>The error of the last of those attempts, or an empty string.</summary>
+    /// <summary>The error of the latest failed attempt since the last completed job, or an empty string.</summary>
     internal string LastError { get; init; } = "";
 }

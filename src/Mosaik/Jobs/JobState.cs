@@ -24,6 +24,8 @@ public enum JobState
     /// <summary>The job has failed permanently and was deleted.</summary>
     Discarded,
 
-    /// <summary>The job has left the queue before the queue's first status query made the queue store outcomes.</summary>
+    /// <summary>
+    /// The outcome was not recorded. A queue stores outcomes only after its first status query, and the job had left the queue before that.
+    /// </summary>
     Unknown,
 }

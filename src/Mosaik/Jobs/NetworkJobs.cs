@@ -20,7 +20,6 @@ public sealed class NetworkJobs
 
     internal NetworkJobs(ServiceRegistry services, ILogger logger) => (_services, _logger, _names) = (services, logger, new WireNameResolver(logger));
 
-    /// <summary>The open queues.</summary>
     internal List<JobDriver> Opened => [.. _services.List<QueueInstance>().Select(static queue => queue.Driver).Where(static driver => !driver.IsClosed)];
 
     /// <summary>Opens a work queue. The method returns immediately, and the queue's calls wait until it is online.</summary>

@@ -40,8 +40,8 @@ public sealed partial class WorkQueue<T>
             if (findRoute(job.Value) is { } route)
                 return new(route.Policy, token => route.RunAsync(job, token));
 
-            // A group also holds the jobs from before its subscription. A job must stay if any release of the group has subscribed to
-            // its type, including a release that was rolled back.
+            // The group may hold jobs that it received before it had a subscription; those are skipped. A job must not be skipped if any
+            // release has subscribed to its type, including a release that was rolled back.
             var type = JobTypeNames<T>.Get(job.Value?.GetType() ?? typeof(T));
             if (Driver.Read(table => table.FindGroup(options.ConsumerGroup)?.Policy.IsOrWasSubscribedTo(type)) != false)
                 throw new InvalidOperationException($"The consumer group \"{options.ConsumerGroup}\" has no handler for the type {type} in this release. Add it with AddHandler.");

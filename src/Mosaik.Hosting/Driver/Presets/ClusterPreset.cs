@@ -44,7 +44,7 @@ internal static class ClusterPreset
         }
     }
 
-    /// <summary>Reminds the operator of the one setting that cannot be required, because its value exists only after the first deployment.</summary>
+    /// <summary>Reports a missing cluster id. The setting cannot be required, because the id exists only after the first deployment.</summary>
     public static IEnumerable<Finding> FindMissingClusterId(Network node)
     {
         if (node.Groups.Context is not { ClusterId: null, Data: not null, Definitions.Anchor: not null })

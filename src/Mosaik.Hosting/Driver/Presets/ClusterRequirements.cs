@@ -11,7 +11,7 @@ internal sealed class ClusterRequirements(NetworkOptions options, Allowances all
     public static bool CanFindPeers(NetworkOptions options) =>
         options.Peers.Count > 0 || options.Mdns || options.DhtNodes.Count > 0 || options.Discovery.BootstrapPeers.Length > 0;
 
-    /// <summary>Returns the allowance that a data directory needs on a file system.</summary>
+    /// <summary>Returns the <c>Mosaik:Allow</c> flag that is required to put the data directory on this file system.</summary>
     public static Allowances GetRequiredAllowance(string? fileSystem) => fileSystem switch
     {
         "overlay" or "overlayfs" or "fuse.fuse-overlayfs" or "aufs" or "tmpfs" or "ramfs" or "devtmpfs" or "udev" => Allowances.TemporaryDirectory,

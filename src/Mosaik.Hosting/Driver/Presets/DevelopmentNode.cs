@@ -31,7 +31,6 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     private bool IsTest => ClusterPreset.IsFakeClock(provider.Clock.GetType()) || AppDomain.CurrentDomain.GetAssemblies()
         .Any(assembly => assembly != Assembly.GetEntryAssembly() && assembly.GetName().Name == _environment.ApplicationName && assembly.EntryPoint is not null);
 
-    /// <summary>Returns the options with defaults for the settings that the application has omitted.</summary>
     public NetworkOptions AddDefaults(NetworkOptions options)
     {
         if (options.Replicas is null && !ClusterRequirements.CanFindPeers(options))
@@ -51,14 +50,17 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
             };
         }
 
-        // Replicas that run from one project are told apart by their ports. A replica without a fixed port cannot find its directory again.
+        // Each replica of a project gets a directory named after its port. A replica without a fixed port gets a temporary directory.
         var port = options.BindAddresses is [var first, ..] ? first.Port : 0;
         if (!IsTest && (port != 0 || !ClusterRequirements.CanFindPeers(options)) && (options.DataDirectory is null || options.Policy.IsSoleNode))
             _localDirectory = CreateLocalDirectory(port == 0 ? network : FormattableString.Invariant($"{network}-{port}"));
         return options with { DataDirectory = options.DataDirectory ?? _localDirectory ?? (_temporaryDirectory = Directory.CreateTempSubdirectory("mosaik-").FullName) };
     }
 
-    /// <summary>Announces the node to the CLI and in the log. A sole node also loads its data, so that the first request can read the data.</summary>
+    /// <summary>
+    /// Writes the address file for the CLI, and logs the start. A single node also waits for its data, so that the first request can read
+    /// it.
+    /// </summary>
     public async Task OnOpenedAsync(Network node, NetworkOptions options, CancellationToken cancellationToken)
     {
         if (_localDirectory is not null && node.Local.Address.EndPoints.FirstOrDefault() is { } address)
@@ -103,7 +105,10 @@ internal sealed partial class DevelopmentNode(IServiceProvider provider, string 
     [LoggerMessage(9301, LogLevel.Debug, "The temporary files of the development node could not be deleted")]
     private static partial void LogCleanupFailed(ILogger logger, Exception error);
 
-    /// <summary>Refuses to assume a single process on a platform that runs replicas. A test or a cloud workspace with a project file is exempt.</summary>
+    /// <summary>
+    /// Throws on a platform that runs replicas, where one voter is an unsafe default. Tests and cloud workspaces with a project file are
+    /// exempt.
+    /// </summary>
     private void ThrowIfDeployed()
     {
         var configuration = provider.GetService<IConfiguration>();

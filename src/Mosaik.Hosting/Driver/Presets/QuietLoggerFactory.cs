@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Mosaik.Hosting.Driver.Presets;
 
-/// <summary>Logs Information messages at the Debug level. Elections and membership changes are of no interest on a sole development node.</summary>
+/// <summary>Demotes Information messages to Debug. Elections and membership changes are noise on a single development node.</summary>
 internal sealed class QuietLoggerFactory(ILoggerFactory inner) : ILoggerFactory
 {
     public ILogger CreateLogger(string categoryName) => new QuietLogger(inner.CreateLogger(categoryName));

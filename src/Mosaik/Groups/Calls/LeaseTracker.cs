@@ -87,7 +87,6 @@ public sealed class LeaseTracker(ulong session, TimeSpan duration)
     public IEnumerable<(ulong Holder, TimeSpan Renewal)> GetExpired(TimeSpan now) =>
         _leases.Where(lease => GetExpiration(lease.Key) <= now).Select(static lease => (lease.Key, lease.Value.Renewal));
 
-    /// <summary>Returns the time at which a tracked lease expires.</summary>
     internal TimeSpan GetExpiration(ulong holder) =>
         holder == SoleHolder ? TimeSpan.MaxValue : SoleHolder is null || _hasHadPeers ? _leases[holder].ExpiresAt : TimeSpan.Zero;
 }

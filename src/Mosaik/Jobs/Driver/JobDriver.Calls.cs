@@ -10,7 +10,7 @@ internal sealed partial class JobDriver
 {
     private Completion? _lastCall;
 
-    /// <summary>The queue whose handler runs in the current asynchronous flow. The jobs that a handler enqueues may use a reserve.</summary>
+    /// <summary>The queue whose handler is running in the current async flow. Jobs that a handler enqueues may use reserved capacity.</summary>
     public static AsyncLocal<JobDriver?> HandlerQueue { get; } = new();
 
     public ValueTask<int> EnqueueAsync(NewJob job, JobDetails details, CancellationToken cancellationToken)

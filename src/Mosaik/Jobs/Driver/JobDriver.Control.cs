@@ -8,10 +8,10 @@ namespace Mosaik.Jobs.Driver;
 // Inspects and manages jobs without knowing their payload type. A null group selects all consumer groups, and the number 0 selects all jobs.
 internal sealed partial class JobDriver
 {
-    // All callers that wait for one id share an entry, so the ids in the queue bound the table.
+    // All callers that wait for one id share an entry, so the number of ids in the queue bounds this dictionary.
     private readonly SortedDictionary<string, Completion<JobStatus?>> _waiters = new(StringComparer.Ordinal);
 
-    /// <summary>Executes a control, after activating feature level 2 if necessary.</summary>
+    /// <summary>Executes an administrative request, after activating feature level 2 if necessary.</summary>
     public ValueTask<int> ControlAsync(JobControl control, CancellationToken cancellationToken) => control.IsValid()
         ? CallAsync(new Call(Context.Scheduler, cancellationToken) { Control = control }, cancellationToken)
         : throw new InvalidDataException($"The request {control.Verb} for the work queue \"{Name}\" is malformed or exceeds a limit, and was not sent.");
@@ -86,10 +86,10 @@ internal sealed partial class JobDriver
         await ControlAsync(new(ControlVerb.LimitConcurrency) { Number = limit ?? 0 }, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Offers a batch from an outbox, and returns the source's receipt as of that command or a later command.</summary>
+    /// <summary>Submits a batch from an outbox, and returns the queue's latest receipt for that outbox.</summary>
     public async ValueTask<OutboxReceipt?> ForwardAsync(OutboxBatch batch, bool sharesQuota, CancellationToken cancellationToken)
     {
-        // An outbox that has filled the node's quota can free space only by forwarding, so the quota must not keep its jobs from idle workers.
+        // An outbox that has filled the node's quota can free space only by forwarding, so skip the quota check while no job is waiting.
         var bytes = Read(table => sharesQuota && table.Groups.All(static group => group.Waiting == 0) ? 0 : Math.Max(1L, table.Groups.Count))
             * batch.Jobs.Sum(static job => JobLimits.Overhead + job.Job.Length);
         await Group.Quota.AdmitAsync(bytes, new JobControl(ControlVerb.Forward) { Batch = batch }, control => ControlAsync(control, cancellationToken)).ConfigureAwait(false);
@@ -106,7 +106,7 @@ internal sealed partial class JobDriver
         return consumerGroup;
     }
 
-    // An operation of level 1 would read the empty name as all groups, but the placeholder group has no dead letters.
+    // A level 1 operation would read the empty name as "all groups". The placeholder group has no dead letters, so return 0 instead.
     private ValueTask<int> OperateOnDeadLettersAsync(Verb verb, string? group, long number, CancellationToken cancellationToken) =>
         group is "" ? new(0) : OperateAsync(new Operation(verb, CheckGroup(group) ?? "", number, ""), cancellationToken);
 
@@ -117,7 +117,7 @@ internal sealed partial class JobDriver
         return status;
     }
 
-    /// <summary>Completes the waits for those of the ids whose job has ended. Runs under the lock.</summary>
+    /// <summary>Completes the waiters of each id whose job has finished. Runs under the lock.</summary>
     private void NotifyWaiters(List<string> ids)
     {
         if (_waiters.Count == 0 || _session.Table.IsUnloaded)

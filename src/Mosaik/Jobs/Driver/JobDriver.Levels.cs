@@ -6,7 +6,7 @@ using Mosaik.Waiting;
 namespace Mosaik.Jobs.Driver;
 
 // Activates feature level 2 when the application first uses one of its features. The calls that need the level wait outside the session, so
-// that a refusal does not fail other calls.
+// that a failed activation does not fail other calls.
 internal sealed partial class JobDriver
 {
     private static readonly TimeSpan SubscribeInterval = TimeSpan.FromSeconds(5);
@@ -17,7 +17,7 @@ internal sealed partial class JobDriver
     /// <summary>Activates feature level 2, and waits until the local replica has every change that completed before this call.</summary>
     public async ValueTask ActivateAsync(CancellationToken cancellationToken) => await ControlAsync(JobControl.Barrier, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Holds a call back until the activation has ended, if necessary. Runs under the lock.</summary>
+    /// <summary>Defers a call that must wait for the activation of level 2, and returns whether it did. Runs under the lock.</summary>
     private bool TryDefer(Call call)
     {
         if (_activation is null)

@@ -102,7 +102,7 @@ internal sealed partial class JobDriver
             .WaitAsync(LeaveTimeout, Context.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    /// <summary>Shortens the time that a handle's stopping workers give their running jobs, and returns those workers.</summary>
+    /// <summary>Limits the drain timeout of a handle's stopping workers, and returns those workers.</summary>
     public JobWorker[] LimitDraining(object owner, TimeSpan limit)
     {
         var workers = Read(_ => _session.Workers.Cast<JobWorker>().Where(worker => worker.Owner == owner && worker.IsStopping).ToArray());

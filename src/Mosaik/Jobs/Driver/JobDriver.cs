@@ -158,7 +158,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
     private void LogExpiration(ulong session)
     {
         var (node, jobs) = Read(table => (table.FindHolder(session)?.Presence.Node, table.FindHolder(session)?.Running.Values.ToArray() ?? []));
-        if (node is not null && jobs.Length > 0 && !IsSoleMember) // a debugger kills a sole node routinely
+        if (node is not null && jobs.Length > 0 && !IsSoleMember) // a single development node is routinely killed by the debugger
             JobsLog.LeaseExpired(Logger, Name, SettingText.Visible(node), jobs.Length, jobs.Count(static held => held.Job.History?.Crashes + 1 >= held.MaxCrashes));
     }
 
@@ -168,7 +168,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         {
             _session.Install(table, Context.Now);
 
-            // A replica that was reset is empty, but its jobs have not ended.
+            // A replica that was reset (to level 1) is empty, which must not be mistaken for its jobs having finished.
             if (table.Level > 1)
                 NotifyWaiters([.. _waiters.Keys]);
         }
@@ -214,7 +214,8 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
             driver.Wake();
         }
 
-        // A command without jobs and controls is housekeeping: workers renew their leases and register their schedules even if the queue is unused.
+        // A command without jobs or administrative changes is housekeeping: workers renew their leases and register their schedules even if
+        // the queue is unused.
         public bool IsHousekeeping(ReadOnlySpan<byte> command) => CommandCodec.TryDecode(command, out var decoded) && decoded.Jobs is []
             && Array.TrueForAll(decoded.Extension?.Controls ?? [], static control => control is { Verb: ControlVerb.Barrier } or { Batch.Jobs: [] }
                 or { Schedule: { RunAt: 0, Value: { Job: null, IsPaused: false, Triggers: 0 } } });
@@ -226,7 +227,7 @@ internal sealed partial class JobDriver : SessionDriver<JobCommand, Unit>, IAsyn
         public bool IsKeepAlive(JobCommand command) => command is { Settlements: [], Jobs: [], Operations: [], Extension: null or { Subscriptions: null } }
             && Array.TrueForAll(command.Extension?.Controls ?? [], static control => control.Verb == ControlVerb.Barrier);
 
-        // No lock is needed: this method runs on the group's loop, which is the only writer of the table.
+        // No lock is needed: this method runs on the group's loop, which is the only writer of the replica.
         public IEnumerable<ReadOnlyMemory<byte>> Save() => driver._session.Table.Save();
 
         public void Load(IReadOnlyList<ReadOnlyMemory<byte>> pieces) => Consume(new(pieces));

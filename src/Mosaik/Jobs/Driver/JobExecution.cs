@@ -96,7 +96,7 @@ internal sealed class JobExecution(JobDriver driver, LocalAttempt attempt, JobWo
             using (_policy.Timeout is { } timeout ? driver.Context.TimeProvider.CreateTimer(_ => OnTimeout(), null, timeout, AbandonAfter) : null)
                 await handler(_stop.Token).ConfigureAwait(false);
 
-            // A loop that checks the token returns normally with its work unfinished, so that return must not complete the job.
+            // A handler that polls the token may return normally with its work unfinished, which must not complete the job.
             if (Settled is null)
                 _stop.Token.ThrowIfCancellationRequested();
             result.Outcome = Outcome.Completed;

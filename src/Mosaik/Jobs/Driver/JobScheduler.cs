@@ -36,7 +36,7 @@ internal sealed class JobScheduler(JobDriver driver)
         driver.Wake();
     }
 
-    /// <summary>Proposes the changes that are due, and returns the time of the next call. Runs on the driver's loop.</summary>
+    /// <summary>Proposes the changes that are due, and returns when to call this method again. Runs on the driver's loop.</summary>
     public TimeSpan Advance()
     {
         var now = driver.Context.Now;
@@ -54,7 +54,7 @@ internal sealed class JobScheduler(JobDriver driver)
             foreach (var change in _core.Plan(schedules, input))
             {
                 var declaration = _core.FindDeclaration(change.Name);
-                _ = driver.Context.Scheduler.StartApplicationCode(() => ProposeAsync(change, declaration, schedules)); // reports its end to the core
+                _ = driver.Context.Scheduler.StartApplicationCode(() => ProposeAsync(change, declaration, schedules)); // reports its result to the core
             }
 
             return _planAt = TimeMath.Min(_planAt, now + TimeSpan.FromMilliseconds(Math.Max(1, _core.NextDue - input.Wall)));

@@ -1,6 +1,6 @@
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The jobs of one consumer group that are not assigned to a worker. Also tracks which ordering keys are in use.</summary>
+/// <summary>The state of one consumer group: its settings, the jobs that are not assigned to a worker, and the ordering keys in use.</summary>
 /// <remarks>
 /// Jobs with the same ordering key run one at a time. When a job becomes due, it acquires its key, or is blocked if another job owns the
 /// key. A job keeps its key across retries.
@@ -24,7 +24,9 @@ internal sealed class Backlog(GroupTotals totals)
     /// <summary>The size of the group's jobs, including its running jobs.</summary>
     public long Bytes { get; set; }
 
-    /// <summary>The failed attempts since the last completed job. Snapshots omit this diagnostic value, so replicas may disagree on it.</summary>
+    /// <summary>
+    /// The failed attempts since the last completed job. Snapshots omit this diagnostic value, so replicas may disagree on it.
+    /// </summary>
     public (long Count, string LastError) RecentFailures { get; set; } = (0, "");
 
     public SortedDictionary<long, StoredJob> Dead { get; } = [];
@@ -46,7 +48,7 @@ internal sealed class Backlog(GroupTotals totals)
     /// <summary>Like <see cref="OldestDue"/>, but without the jobs that wait for their ordering key.</summary>
     public long OldestReady => Math.Min(GetFirstTime(JobPlace.Ready), GetFirstTime(JobPlace.Interrupted));
 
-    /// <summary>The jobs in one place, ordered by due time. Callers must not modify the set.</summary>
+    /// <summary>The jobs in one list, ordered by due time. Callers must not modify the set.</summary>
     public SortedSet<StoredJob> this[JobPlace place] => _places[(int)place];
 
     public static JobState GetState(JobPlace place) =>
@@ -60,21 +62,20 @@ internal sealed class Backlog(GroupTotals totals)
 
     public void Add(StoredJob job, long now)
     {
-        // Promote moves a limited number of jobs per call, so due jobs may remain in the delayed queue. A new job must not overtake them.
+        // Promotion is limited per command, so due jobs may remain in the delayed list. A new job must not overtake them.
         if (job.DueAt > now || NextDue <= now)
             Put(JobPlace.Delayed, job);
         else
             Admit(job);
     }
 
-    /// <summary>Makes a bounded number of due jobs ready.</summary>
     public void Promote(long now, int limit)
     {
         for (var i = 0; i < limit && NextDue <= now; i++)
             Admit(TakeFirst(JobPlace.Delayed));
     }
 
-    /// <summary>Adds a job to a place without acquiring the job's ordering key.</summary>
+    /// <summary>Adds a job to a list without acquiring the job's ordering key.</summary>
     public void Put(JobPlace place, StoredJob job)
     {
         this[place == JobPlace.Ready && job.History?.Crashes > 0 ? JobPlace.Interrupted : place].Add(job);
@@ -88,9 +89,9 @@ internal sealed class Backlog(GroupTotals totals)
         waiters.Enqueue(job);
     }
 
-    public StoredJob TakeFirst(JobPlace place) => Take(place, this[place].Min!); // callers check that the place has a job
+    public StoredJob TakeFirst(JobPlace place) => Take(place, this[place].Min!); // callers check that the list is not empty
 
-    /// <summary>Removes a job from its place without releasing the job's ordering key.</summary>
+    /// <summary>Removes a job from its list without releasing the job's ordering key.</summary>
     public StoredJob Take(JobPlace place, StoredJob job)
     {
         this[place].Remove(job);
@@ -110,7 +111,7 @@ internal sealed class Backlog(GroupTotals totals)
         static Queue<StoredJob> Exclude(Queue<StoredJob> jobs, long number) => new(jobs.Where(other => other.Number != number));
     }
 
-    /// <summary>Removes a job from any place, and releases the ordering key if the job owns the key.</summary>
+    /// <summary>Removes a job from whichever list holds it, and releases the ordering key if the job owns the key.</summary>
     public void Remove(StoredJob job)
     {
         var place = GetPlace(job);

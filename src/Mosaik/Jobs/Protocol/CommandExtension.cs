@@ -9,7 +9,9 @@ namespace Mosaik.Jobs.Protocol;
 /// <param name="Subscriptions">The subscriptions of the sender's workers, or null if they are unchanged.</param>
 internal sealed record CommandExtension(JobOrigin Origin, JobDetails[] Details, JobControl[] Controls, Subscription[]? Subscriptions)
 {
-    /// <summary>The prefix of commands and snapshot chunks of level 2. Level 1 rejects the prefix, which is not a canonical integer.</summary>
+    /// <summary>
+    /// The prefix of level 2 commands and snapshot chunks. A level 1 decoder rejects it, because it is not a canonical varint.
+    /// </summary>
     public static ReadOnlySpan<byte> Marker => [0x80, 0x00];
 
     public bool IsValid(int jobCount) => Origin <= JobOrigin.OwnHandler
@@ -25,7 +27,7 @@ internal readonly record struct JobDetails(JobConflict IfExists, string? Type)
     public bool IsValid() => IfExists is >= JobConflict.Ignore and <= JobConflict.ReplaceIfFinished && Type is null or { Length: <= JobLimits.TextLength };
 }
 
-/// <summary>The code that enqueues a job. Each origin may fill the queue further than the previous origin.</summary>
+/// <summary>The kind of caller that enqueues a job. Each successive value may use more of the queue's reserved capacity.</summary>
 internal enum JobOrigin : byte
 {
     Publisher,

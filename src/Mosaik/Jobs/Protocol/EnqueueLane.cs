@@ -3,7 +3,9 @@ using Mosaik.Services.Protocol.Sessions;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>The enqueue requests of one origin in this process. While the work queue is full, the requests wait in order.</summary>
+/// <summary>
+/// This process's pending enqueue requests from one <see cref="JobOrigin"/>. While the work queue is full, the requests wait in order.
+/// </summary>
 /// <param name="origin">The origin, which determines how much of the queue's reserve the requests may use.</param>
 /// <param name="maxBytes">The work queue's size limit. It also limits the total size of the requests that wait here.</param>
 /// <param name="answered">The list to which completed requests are added.</param>

@@ -26,7 +26,6 @@ internal readonly ref struct JobBody
         Payload = reader.Unread;
     }
 
-    /// <summary>Compares bodies by their ordering key.</summary>
     public static IEqualityComparer<byte[]> ByKey { get; } = EqualityComparer<byte[]>.Create(
         static (one, other) => new JobBody(one ?? []).Key.SequenceEqual(new JobBody(other ?? []).Key),
         static body =>
@@ -76,7 +75,6 @@ internal readonly ref struct JobBody
         }
     }
 
-    /// <summary>Decodes the application's headers.</summary>
     public IReadOnlyDictionary<string, string> ReadHeaders()
     {
         if (_customHeaders.IsEmpty)

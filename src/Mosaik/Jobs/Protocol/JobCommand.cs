@@ -56,7 +56,7 @@ internal sealed record Admission(long MaxBytes, long IdWindowMs, string[] Groups
 /// <summary>The result of a job attempt. The fencing token identifies the attempt.</summary>
 internal readonly record struct Settlement(long Token, Outcome Outcome, long DelayMs, string Error);
 
-/// <summary>A job to enqueue. <c>Occurrence</c> is null unless the job is recurring.</summary>
+/// <summary>A job to enqueue. The occurrence is null unless the job is recurring.</summary>
 internal readonly record struct NewJob(byte[] Body, long DelayMs, Occurrence? Occurrence);
 
 /// <summary>One scheduled run of a recurring job. <c>Definition</c> is the schedule as a string.</summary>
@@ -65,7 +65,7 @@ internal sealed record Occurrence(string Name, string Definition, long At);
 /// <summary>An administrative request. For dead letters, an empty name selects all consumer groups and the number 0 selects all jobs.</summary>
 internal sealed record Operation(Verb Verb, string Name, long Number, string Definition);
 
-/// <summary>Expires a session's lease, unless the session has renewed the lease since the timestamp <c>Renewal</c>.</summary>
+/// <summary>Expires a session's lease, unless the session has renewed the lease since the given renewal.</summary>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct Expiration(ulong Session, long Renewal);
 

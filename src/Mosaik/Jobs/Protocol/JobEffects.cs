@@ -3,7 +3,6 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>The actions that a <see cref="JobSessionCore"/> asks its driver to perform. The driver clears the lists afterwards.</summary>
 internal sealed class JobEffects
 {
-    /// <summary>The attempts whose handler must start.</summary>
     public List<LocalAttempt> Started { get; } = [];
 
     /// <summary>

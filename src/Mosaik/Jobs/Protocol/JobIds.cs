@@ -6,7 +6,7 @@ namespace Mosaik.Jobs.Protocol;
 /// </summary>
 internal sealed class JobIds
 {
-    // The error of an id does not count against the queue's size, so only the beginning of the text is kept.
+    // These errors do not count against the queue's size limit, so they are truncated.
     private const int ErrorLength = 200;
 
     private readonly Dictionary<string, IdEntry> _known = new(StringComparer.Ordinal);
@@ -34,7 +34,7 @@ internal sealed class JobIds
             Finished.Add(entry);
     }
 
-    /// <summary>Gives an id to a new job. A replaced job that is still running keeps its share of the id.</summary>
+    /// <summary>Assigns an id to a new job. Replaced jobs that are still running remain included in the id's copy count.</summary>
     public void Assign(string id, long number, int copies, long windowMs, long now)
     {
         var entry = new IdEntry(id, copies + (Find(id)?.Copies ?? 0), windowMs, number, copies > 0 ? JobState.Completed : JobState.Canceled);
@@ -54,7 +54,7 @@ internal sealed class JobIds
         Set(entry.Copies > 1 ? entry with { Copies = entry.Copies - 1 } : Finish(entry, now));
     }
 
-    /// <summary>Stops deduplicating a known id until its next job. The status of the current job stays available.</summary>
+    /// <summary>Lets the next job with this id bypass deduplication. The status of the current job stays available.</summary>
     public void AllowReuse(string id) => Set(_known[id] with { IsReusable = true });
 
     public void RecordError(StoredJob job, string error)

@@ -29,7 +29,7 @@ internal static class JobLimits
     public const long LeaseMs = TimeSpan.MillisecondsPerDay;
     public const long DelayMs = 3650 * TimeSpan.MillisecondsPerDay;
 
-    /// <summary>The minimum lease of a process that has withdrawn its slots because it is idle.</summary>
+    /// <summary>The minimum lease duration of an idle process, which offers no slots.</summary>
     public const long IdleLeaseMs = 2 * TimeSpan.MillisecondsPerMinute;
 
     /// <summary>

@@ -7,7 +7,10 @@ namespace Mosaik.Jobs.Protocol;
 /// <summary>Finds and lists the jobs of a replica.</summary>
 internal static class JobQueries
 {
-    /// <summary>Returns the status of a job in the consumer group in which the job is most active, or null if the id is unknown.</summary>
+    /// <summary>
+    /// Returns a job's status, or null if the id is unknown. Across consumer groups, the precedence is running, waiting, delayed, dead
+    /// letter.
+    /// </summary>
     public static JobStatus? FindStatus(JobTableCore table, string id)
     {
         if (table.Ids.Find(id) is not { } entry)

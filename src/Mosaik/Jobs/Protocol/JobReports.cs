@@ -8,7 +8,6 @@ internal static class JobReports
     public static ConsumerGroupStatistics[] Statistics(JobTableCore table, long now, long maxBytes = long.MaxValue) =>
         [.. table.Groups.Select(group => StatisticsOf(table, group, Math.Max(now, table.Time), maxBytes))];
 
-    /// <summary>The longest-running jobs.</summary>
     public static JobRow[] Running(JobTableCore table, int limit) =>
     [
         .. table.Holders.SelectMany(static holder => holder.Running.Values, static (holder, attempt) => (holder.Presence.Node, Attempt: attempt))

@@ -2,7 +2,10 @@ using Mosaik.Services.Protocol.Sessions;
 
 namespace Mosaik.Jobs.Protocol;
 
-/// <summary>A local request to the work queue: an operation, a control or, if neither is set, a job to enqueue.</summary>
+/// <summary>
+/// A local request: an administrative request of feature level 1 (<see cref="Operation"/>) or 2 (<see cref="Control"/>), or else a job to
+/// enqueue.
+/// </summary>
 internal class JobRequest : SessionRequest
 {
     public NewJob Job { get; init; }

@@ -22,12 +22,12 @@ internal sealed partial class JobSessionCore
         ? TimeSpan.FromTicks(own.Presence.Renewal) + TimeSpan.FromMilliseconds(LeaseMs / 2)
         : Min(_leases.RenewAt, IsOverlooked(own) ? TimeSpan.FromTicks(own.Presence.Renewal) + ClaimInterval : TimeSpan.MaxValue);
 
-    // The queue assigns an interrupted job only to the sender of a command, and a clock jump makes every holder look unresponsive. In both
-    // cases, the job must not wait for the next regular renewal of a long lease.
+    // A job can stay unassigned despite a free slot: the queue assigns an interrupted job only to the sender of a command, and a clock jump
+    // makes every process look unresponsive. This process then renews early, so that the job need not wait for a long lease.
     private bool IsOverlooked(Holder own) => Array.Exists(own.Presence.Offers, offer =>
         Table.FindGroup(offer.Group) is { Policy.IsPaused: false, OldestReady: not long.MaxValue } && offer.Slots > own.CountRunning(offer.Group));
 
-    // A new leader waits for a quarter of each holder's lease, so that live processes can renew their leases after an outage.
+    // A new leader waits for a quarter of each lease, so that live processes can renew their leases after an outage.
     private TimeSpan GetExpirationTime(Holder holder) => _leaderSince is { } since
         ? Max(_leases.GetExpiration(holder.Session), since + TimeSpan.FromMilliseconds(_leases.SoleHolder is null ? holder.Presence.LeaseMs / 4 : 0))
         : TimeSpan.MaxValue;

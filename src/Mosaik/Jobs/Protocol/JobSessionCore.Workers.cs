@@ -6,8 +6,8 @@ internal sealed partial class JobSessionCore
 {
     private static readonly TimeSpan LeaveTimeout = TimeSpan.FromSeconds(5);
 
-    // Most handlers return right after they have completed their job explicitly. Their slot stays on offer for this time, which saves a
-    // round trip per job.
+    // Most handlers return right after completing their job explicitly. Their slot is still advertised as free during this time, which
+    // saves a round trip per job.
     private static readonly TimeSpan ReturnTimeout = TimeSpan.FromMilliseconds(100);
 
     private readonly List<LocalWorker> _workers = [];

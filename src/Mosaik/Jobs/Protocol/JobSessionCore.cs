@@ -36,7 +36,6 @@ internal sealed partial class JobSessionCore
         _requests = new RequestQueue(settings.Admission.MaxBytes, settings.Timeout, Effects.Answered);
     }
 
-    /// <summary>The local replica.</summary>
     public JobTableCore Table { get; private set; } = new();
 
     /// <summary>The name under which other members and operators see this process.</summary>
@@ -72,7 +71,7 @@ internal sealed partial class JobSessionCore
     /// <inheritdoc cref="LeaseTracker.SoleHolder"/>
     public void SetSoleMember(bool isSoleMember) => _leases.SoleHolder = isSoleMember ? _id : null;
 
-    /// <summary>Makes the leader send a command if the clock has jumped to <paramref name="time"/> and a delayed job has become due.</summary>
+    /// <summary>Records the wall-clock time, so that the leader sends a command if a clock jump has made a delayed job due.</summary>
     public void ObserveTime(long time) => _observedTime = time;
 
     /// <summary>Applies a committed command, from this or another process, to the local replica.</summary>
@@ -90,7 +89,8 @@ internal sealed partial class JobSessionCore
     /// <summary>Replaces the local replica with one that was loaded from a snapshot.</summary>
     public void Install(JobTableCore table, TimeSpan now)
     {
-        // A renewal that both replicas have keeps its deadline, so that snapshots do not extend the lease of a crashed process.
+        // A renewal that is in both the old and the new state keeps its deadline, so that snapshots do not extend a crashed process's
+        // lease.
         var previous = Table.Holders;
         (Table, _appliedAt, _hasTableChanged) = (table, now, true);
         foreach (var holder in previous.Concat(table.Holders))

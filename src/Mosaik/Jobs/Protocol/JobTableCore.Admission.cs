@@ -18,8 +18,8 @@ internal sealed partial class JobTableCore
         ((long)CountSubscribers(type) * (JobLimits.Overhead + job.Body.Length)) + JobIds.BytesOf(JobBody.TextOf(new JobBody(job.Body).Id));
 
     /// <summary>
-    /// Shortens an error so that it fits into the queue. Complete errors may fill an eighth of the queue, and the beginnings of further
-    /// errors another eighth.
+    /// Truncates an error to fit into the queue. Errors are stored in full until they use an eighth of the queue's size limit, and are then
+    /// cut to <see cref="ShortErrorLength"/> characters until they use a quarter.
     /// </summary>
     /// <param name="error">The error.</param>
     /// <param name="maxBytes">The size limit of the queue.</param>
@@ -34,7 +34,7 @@ internal sealed partial class JobTableCore
         long CountCharacters(long freeBytes) => Math.Max(0, (freeBytes / senders) - pendingBytes) / 2;
     }
 
-    /// <summary>Returns the size of the largest body of a type that would fit if the queue had no jobs.</summary>
+    /// <summary>Returns the maximum body size that a job of this type could have if the queue were empty.</summary>
     public long GetMaxJobBytes(string? type, long maxBytes) => _groups.Select(static group => group.Policy.Subscription)
         .Where(item => item.MaxBytes > 0 && item.Includes(type)).Select(static item => item.MaxBytes)
         .Append(maxBytes / Math.Max(1, CountSubscribers(type))).Min() - JobLimits.Overhead;
@@ -48,12 +48,12 @@ internal sealed partial class JobTableCore
     {
         { MaxBytes: > 0 and var quota } => quota,
 
-        // By default, a subscriber may hold as much as the queue has free, so stopped subscribers always leave space for other types.
+        // By default, a group's quota is the queue's free space, so a group whose workers are down always leaves space for other types.
         { Types: not [] } when _groups.Count > 1 && group.Bytes > 0 => Math.Max(1, maxBytes - Bytes),
         _ => long.MaxValue,
     };
 
-    /// <summary>Enqueues a job on behalf of a control, independently of the other jobs of the command.</summary>
+    /// <summary>Enqueues a job from an outbox or a schedule, independently of the other jobs of the command.</summary>
     private int EnqueueNow(PreparedJob job, Admission admission)
     {
         var isFull = false;

@@ -2,8 +2,7 @@ using Mosaik.Waiting;
 
 namespace Mosaik.Jobs.Protocol;
 
-// Assigns jobs to workers, and handles reported job results (settlements) and expired leases. A holder is a process that has workers or
-// assigned jobs.
+// Assigns jobs to workers, and handles reported job results (settlements) and expired leases.
 internal sealed partial class JobTableCore
 {
     /// <summary>
@@ -89,7 +88,7 @@ internal sealed partial class JobTableCore
         return Level > 1 ? FitError(error, admission.MaxBytes) : isDeadLetter ? error : "";
     }
 
-    /// <summary>Removes a job after its last attempt, and lets the jobs proceed that have waited for the attempt.</summary>
+    /// <summary>Removes a job after its last attempt, and unblocks the jobs that were waiting for that attempt.</summary>
     private void Finish(Backlog group, StoredJob job, JobState outcome, bool isWithdrawn)
     {
         group.ReleaseKey(job);
@@ -118,7 +117,7 @@ internal sealed partial class JobTableCore
             DispatchInterrupted(group, sender, own);
         if (!group.HasReady)
             return;
-        var turns = new Queue<(Holder Holder, Offer Offer, int Free)>();
+        var turns = new Queue<(Holder Process, Offer Offer, int FreeSlots)>();
         foreach (var holder in Holders.OrderBy(holder => holder.Session <= group.Totals.LastSession))
         {
             var isResponsive = Time - holder.SeenAt <= holder.Presence.LeaseMs / 4;
@@ -128,9 +127,9 @@ internal sealed partial class JobTableCore
 
         for (var permits = CountPermits(group); permits > 0 && group.HasReady && turns.TryDequeue(out var turn); permits--)
         {
-            Assign(turn.Holder, turn.Offer, group.TakeFirst(JobPlace.Ready));
-            group.Totals.LastSession = turn.Holder.Session;
-            if (--turn.Free > 0)
+            Assign(turn.Process, turn.Offer, group.TakeFirst(JobPlace.Ready));
+            group.Totals.LastSession = turn.Process.Session;
+            if (--turn.FreeSlots > 0)
                 turns.Enqueue(turn);
         }
     }

@@ -62,7 +62,9 @@ internal sealed partial class JobTableCore
         }
     }
 
-    /// <summary>Deletes the jobs with an id that are not running, prevents retries of the running jobs, and returns the number of jobs.</summary>
+    /// <summary>
+    /// Deletes the queued jobs with an id, prevents retries of the running jobs with that id, and returns how many were affected.
+    /// </summary>
     private int Withdraw(IdEntry entry, Withdrawal reason)
     {
         var count = 0;
@@ -124,7 +126,9 @@ internal sealed partial class JobTableCore
         return name is null || FindGroup(name) is not null ? JobReply.Accepted : JobReply.Ignored;
     }
 
-    /// <summary>Makes the transitions of level 2 that depend only on the time.</summary>
+    /// <summary>
+    /// Deletes expired dead letters, and unsubscribes from the types of workers that have been gone for <see cref="KeepTypesMs"/>.
+    /// </summary>
     private void EnforcePolicy(Backlog group)
     {
         for (var i = 0; i < promotionLimit && group.NextDeletion <= Time; i++)

@@ -38,10 +38,7 @@ internal sealed partial class JobTableCore
             .Concat((Level > 1 ? SaveExtensions() : []).Select(static piece => new ReadOnlyMemory<byte>([.. CommandExtension.Marker, .. PostcardSerializer.Default.Encode(piece)])));
     }
 
-    /// <summary>
-    /// Loads a snapshot into this empty table and returns the table. Each chunk is dequeued as it is read, so that it can be
-    /// garbage-collected.
-    /// </summary>
+    /// <summary>Loads a snapshot into this empty replica. Each chunk is dequeued as it is read, so that it can be garbage-collected.</summary>
     public JobTableCore Load(Queue<ReadOnlyMemory<byte>> pieces)
     {
         for (var read = LoadSessions(pieces); read > 0; read--)
@@ -59,9 +56,7 @@ internal sealed partial class JobTableCore
         return this;
     }
 
-    /// <summary>
-    /// Frees memory by dropping the jobs that are not assigned to a worker. Called when a snapshot is about to replace this table.
-    /// </summary>
+    /// <summary>Frees memory by dropping the unassigned jobs. Called when a snapshot is about to replace this replica.</summary>
     public bool TryUnload()
     {
         if (_jobBytes == 0)

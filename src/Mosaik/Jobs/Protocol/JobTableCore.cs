@@ -20,10 +20,7 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
     /// <summary>The leader's timestamp on the last applied command, in Unix milliseconds.</summary>
     public long Time { get; private set; }
 
-    /// <summary>
-    /// The feature level, which the first command of level 2 raises. The level thus follows from the commands alone, also in an offline
-    /// replica.
-    /// </summary>
+    /// <summary>The feature level. The first level 2 command raises it, so an offline replica can derive the level from the log alone.</summary>
     public int Level { get; private set; } = 1;
 
     public JobIds Ids => _ids;
@@ -44,7 +41,7 @@ internal sealed partial class JobTableCore(int promotionLimit = JobLimits.BatchI
 
     public Backlog? FindGroup(string name)
     {
-        // Every replica calls this method for every job, so it avoids the allocation of a predicate.
+        // A loop avoids allocating a predicate, because every replica calls this method for every job.
         foreach (var group in _groups)
         {
             if (group.Name == name)

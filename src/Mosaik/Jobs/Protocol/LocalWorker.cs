@@ -8,7 +8,6 @@ internal class LocalWorker(Offer offer)
     /// <summary>The settings that the worker requests for its consumer group. A value other than null activates feature level 2.</summary>
     public virtual Subscription? Subscription => null;
 
-    /// <summary>The number of handlers that this worker is currently running.</summary>
     public int Executing { get; set; }
 
     public bool IsStopping { get; set; }
@@ -46,7 +45,7 @@ internal sealed class LocalAttempt(Assignment assignment)
     /// <summary>The time at which the queue stopped assigning the job to this process, if the handler was still running.</summary>
     public TimeSpan? ReleasedAt { get; set; }
 
-    /// <summary>Whether the handler occupies a slot that the queue would otherwise consider free.</summary>
+    /// <summary>Whether the handler still runs, and occupies a slot, although its job is no longer assigned to this process.</summary>
     public bool OutlivesJob { get; set; }
 
     /// <summary>The first result reported for this attempt. Later results are ignored.</summary>

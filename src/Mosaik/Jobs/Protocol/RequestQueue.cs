@@ -5,8 +5,8 @@ using static Mosaik.Primitives.TimeMath;
 namespace Mosaik.Jobs.Protocol;
 
 /// <summary>
-/// Queues this process's requests. Administrative requests and the jobs of handlers bypass the publishers that wait for space, because only
-/// those requests can drain a full queue.
+/// Queues this process's requests. Administrative requests and jobs that handlers enqueue bypass the publishers that are waiting for space,
+/// because only those requests can drain a full queue.
 /// </summary>
 /// <param name="maxBytes">The work queue's size limit.</param>
 /// <param name="timeout">The timeout of each request.</param>
@@ -24,7 +24,6 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
 
     public bool HasJobs => Array.Exists(Lanes, static lane => lane.Requests.WaitingCount > 0);
 
-    /// <summary>Whether the current batch has a request that only a command of level 2 can carry.</summary>
     public bool NeedsExtension => Controls.BatchCount > 0 || Lanes[_turn].Requests.Build(static request => request.NeedsExtension, false).Contains(true);
 
     private EnqueueLane[] Lanes => field ??= [.. Enum.GetValues<JobOrigin>().Select(origin => new EnqueueLane(origin, maxBytes, answered))];
@@ -44,10 +43,11 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
             (request.Control is null ? Operations : Controls).Add(request);
     }
 
-    /// <summary>Returns the time at which the next request should be sent.</summary>
     public TimeSpan NextSend(JobTableCore table) => Operations.WaitingCount + Controls.WaitingCount > 0 ? TimeSpan.Zero : Lanes.Min(lane => lane.GetNextSend(table));
 
-    /// <summary>Starts a batch, and returns its size limit. A command has only one limit, so the origins take turns.</summary>
+    /// <summary>
+    /// Starts a batch, and returns the queue size limit for it. A command has only one limit, so job origins are served round-robin.
+    /// </summary>
     public long Take(JobTableCore table, TimeSpan now)
     {
         while (Operations is { BatchCount: < JobLimits.BatchItems, WaitingCount: > 0 })
@@ -56,7 +56,7 @@ internal sealed class RequestQueue(long maxBytes, TimeSpan timeout, List<JobRequ
         {
             _turn = (_turn + 1) % Lanes.Length;
 
-            // Controls can enqueue jobs too, and must not use the reserve of handlers.
+            // Administrative requests can enqueue jobs too, and must not use the capacity that is reserved for handlers.
             if (Lanes[_turn].Origin == JobOrigin.Publisher)
                 TakeControls();
             if (Lanes[_turn].GetNextSend(table) <= now)

@@ -23,8 +23,8 @@ internal sealed record StoredJob(long Number, long DueAt, byte[] Body, JobHistor
 }
 
 /// <summary>
-/// Counts the outcomes of a job's earlier attempts. <c>Declines</c> counts deliveries to workers that could not deserialize the job.
-/// At feature level 1, <c>Error</c> is set only for a dead letter.
+/// Counts the outcomes of a job's earlier attempts. A decline is a delivery to a worker that could not deserialize the job. At feature
+/// level 1, <c>Error</c> is set only for a dead letter.
 /// </summary>
 internal sealed record JobHistory(int Failures, int Crashes, int Declines, string Error)
 {

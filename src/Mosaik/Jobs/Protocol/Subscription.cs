@@ -17,7 +17,7 @@ internal sealed record Subscription(string Group, string[] Types, long MaxBytes,
 
     public bool Includes(string? type) => type is null || Types is [] || Array.IndexOf(Types, type) >= 0;
 
-    /// <summary>Combines the settings of two workers, and takes from each setting the value that keeps more jobs.</summary>
+    /// <summary>Combines the settings of two workers, choosing for each setting the value that retains more jobs.</summary>
     public Subscription Merge(Subscription other) => new(
         Group,
         Types is not [] && other.Types is not [] && Types.Union(other.Types, StringComparer.Ordinal).ToArray() is { Length: <= JobLimits.Types } types ? types : [],

@@ -10,7 +10,6 @@ namespace Mosaik.Monitoring.Driver;
 /// </summary>
 internal sealed class DashboardPage
 {
-    /// <summary>The maximum number of dashboards that are connected at the same time.</summary>
     public const int MaxOpen = 48;
 
     private const string ResourcePrefix = "Web/";
@@ -30,7 +29,6 @@ internal sealed class DashboardPage
 
     public string Html { get; }
 
-    /// <summary>The page's Content-Security-Policy.</summary>
     public string Policy { get; }
 
     /// <summary>Whether the Host header is a loopback name. This check prevents DNS rebinding.</summary>
@@ -42,7 +40,6 @@ internal sealed class DashboardPage
         return name is "127.0.0.1" or "[::1]" || name.Equals("localhost", StringComparison.OrdinalIgnoreCase);
     }
 
-    /// <summary>Encodes a message as a server-sent event.</summary>
     public static byte[] EventOf(string message) => Encoding.UTF8.GetBytes($"data: {message}\n\n");
 
     private static string HashOf(string content) => $"'sha256-{Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(content)))}'";

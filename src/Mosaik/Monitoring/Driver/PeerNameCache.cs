@@ -30,7 +30,6 @@ internal sealed class PeerNameCache(LocalNode node)
             return _known.TryGetValue(peer, out var known) ? known.Name : "";
     }
 
-    /// <summary>Stores the name from a status report.</summary>
     public void Update(NodeFigures report)
     {
         if (report.Name.Length == 0)

@@ -65,7 +65,6 @@ internal sealed class StatusPoller(LocalNode node, PeerId peer, PollTiming timin
         }
     }
 
-    /// <summary>Records why the peer does not respond.</summary>
     public void RecordFailure(OutageReason reason) => Update(reachability => reachability.WithFailure(reason));
 
     /// <summary>Retries an unresponsive peer immediately. Called when discovery shows that the peer is running.</summary>

@@ -20,9 +20,7 @@ using Mosaik.Streams;
 namespace Mosaik.Monitoring.Driver;
 
 /// <summary>Builds this node's status report from existing state and counters.</summary>
-/// <remarks>
-/// The <c>seeds</c> parameter is the number of configured seed sources, which is reported as <see cref="NodeConfiguration.Seeds"/>.
-/// </remarks>
+/// <remarks>The seed count is the number of configured seed sources, which is reported as <see cref="NodeConfiguration.Seeds"/>.</remarks>
 internal sealed class StatusSource(
     NetworkDiscovery discovery, NetworkStreams streams, NetworkGroups groups, NetworkJobs jobs, PeerNameCache peerNames, int seeds)
 {
@@ -91,7 +89,7 @@ internal sealed class StatusSource(
         };
     }
 
-    /// <summary>Evaluates the outcomes of this node's groups and work queues, and its heap.</summary>
+    /// <summary>Returns the health findings for this node's groups, heap and work queues.</summary>
     public IEnumerable<Finding> ReadFindings(TimeSpan hungJobTime) =>
     [
         .. groups.Drivers.OrderBy(static group => group.GroupId).Select(GroupFindings.Find).OfType<Finding>(),

@@ -47,7 +47,6 @@ internal sealed class Watcher : IAsyncDisposable
         _loop = _node.Links.Scheduler.Start(RunAsync);
     }
 
-    /// <summary>The latest overview of the network.</summary>
     public NetworkOverview Overview => Volatile.Read(ref _overview);
 
     /// <summary>The last ten minutes of all time series, oldest value first.</summary>
@@ -111,7 +110,7 @@ internal sealed class Watcher : IAsyncDisposable
         }
         catch (Exception error)
         {
-            stopReason = error; // fail NextAsync, so that callers do not treat a stale overview as current
+            stopReason = error; // fail the waiters, so that they do not treat a stale overview as current
         }
 
         foreach (var polled in _polled.Values)

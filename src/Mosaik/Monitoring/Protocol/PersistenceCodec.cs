@@ -22,8 +22,8 @@ internal static class PersistenceCodec
     public static void Write(ref PostcardWriter writer, NodeFigures report)
     {
         var items = report.Groups.Take(StatusCodec.MaxListed)
-            .Select((group, at) => (At: at, Clause: group.MissingVoters ?? "", Persistence: group.Persistence))
-            .Where(static item => item.Clause.Length > 0 || item.Persistence is not null).ToList();
+            .Select((group, at) => (Index: at, Reason: group.MissingVoters ?? "", Persistence: group.Persistence))
+            .Where(static item => item.Reason.Length > 0 || item.Persistence is not null).ToList();
         if (items.Count == 0)
             return;
         writer.WriteByte(SectionTag);

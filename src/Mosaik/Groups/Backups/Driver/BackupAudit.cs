@@ -4,8 +4,8 @@ using Mosaik.Groups.Protocol.Histories;
 namespace Mosaik.Groups.Backups.Driver;
 
 /// <summary>
-/// Checks on a follower that a sample of the committed writes reaches this node's destination. Without the check, nobody would report a
-/// leader that lacks the setting, runs an earlier release, or writes to a directory that only the leader can see.
+/// Checks on a follower that sampled committed writes appear in this node's backup store. The check detects a leader that has no backup
+/// setting, runs an earlier release, or writes to a directory that only the leader can see.
 /// </summary>
 internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
 {
@@ -15,16 +15,19 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
     private Sample? _next;
     private bool _isRunning, _hasProbed;
 
-    /// <summary>When the write that the destination lacks was committed, or null. Thread-safe.</summary>
+    /// <summary>The commit time of the sampled write that is missing from the store, or null if none is missing. Thread-safe.</summary>
     public TimeSpan? BehindSince => _overdue?.CommittedAt;
 
     /// <summary>Whether <see cref="Expect"/> should be called for the next write.</summary>
     public bool NeedsSample => _next is null;
 
-    /// <summary>Why this node has not been able to read its destination since the group started, or null. Thread-safe.</summary>
+    /// <summary>The last probe's error, or null once the store has been read successfully. Thread-safe.</summary>
     public BackupException? ProbeError { get; private set; }
 
-    /// <summary>Reads the destination until one read succeeds, so that a wrong setting is reported on the first updated replica. Called on the loop.</summary>
+    /// <summary>
+    /// Reads the store until one read succeeds, so that a rolling update reveals a wrong setting on its first replica. Called on the event
+    /// loop.
+    /// </summary>
     public void StartProbe()
     {
         if (!_hasProbed)
@@ -32,7 +35,7 @@ internal sealed class BackupAudit(GroupBackup group, BackupReader reader)
         _hasProbed = true;
     }
 
-    /// <summary>Schedules the check that the backup reaches a log index. Called on the loop.</summary>
+    /// <summary>Schedules a check that the backup includes the entry at <paramref name="index"/>. Called on the event loop.</summary>
     public void Expect(GroupHistory history, ulong index)
     {
         _next = new Sample(history, index, group.Context.Now);

@@ -18,10 +18,9 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(15), ReadTimeout = TimeSpan.FromMinutes(2), ListingTimeout = TimeSpan.FromHours(1);
     private static readonly TimeSpan FirstRetryDelay = TimeSpan.FromMilliseconds(50), MaxRetryDelay = TimeSpan.FromSeconds(2);
 
-    /// <summary>Called when a request has failed three times or more, and returns whether to try again. Null gives up.</summary>
+    /// <summary>Decides whether to retry a request that has failed three times or more. If null, the third failure is thrown.</summary>
     public Func<BackupException, bool>? KeepsTrying { get; init; }
 
-    /// <summary>The client for objects that are never encrypted.</summary>
     public BackupClient Plain => this with { Codec = ObjectCodec.Plain };
 
     /// <summary>Opens a store for a tool that runs no node.</summary>
@@ -29,10 +28,6 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
     public static BackupClient Open(BackupLocation location, string? key, string? previousKey) => new(
         BackupStores.Open(location.Url, TaskScheduler.Default), new ObjectCodec(key, previousKey), TimeProvider.System, TaskScheduler.Default, RandomSource.Cryptographic);
 
-    /// <summary>Writes an object.</summary>
-    /// <param name="name">The name.</param>
-    /// <param name="body">The content before encoding.</param>
-    /// <param name="cancellationToken">Abandons the request.</param>
     public Task WriteAsync(string name, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
         SendAsync(name, body, Store.WriteAsync, cancellationToken);
 
@@ -52,7 +47,10 @@ internal sealed record BackupClient(BackupStore Store, ObjectCodec Codec, TimePr
     public Task<List<string>> ListAsync(string prefix, CancellationToken cancellationToken) =>
         ListAsync(prefix, static item => item.Name, static (_, _) => false, cancellationToken);
 
-    /// <summary>Lists the objects for which <paramref name="parse"/> returns a value, until <paramref name="isLast"/> accepts a value and the count.</summary>
+    /// <summary>
+    /// Lists the objects that <paramref name="parse"/> accepts. Stops when <paramref name="isLast"/>, given an item and the count so far,
+    /// returns true.
+    /// </summary>
     public Task<List<T>> ListAsync<T>(string prefix, Func<StoredObject, T?> parse, Func<T, int, bool> isLast, CancellationToken cancellationToken)
         where T : class => RunAsync(
         async deadline =>

@@ -19,7 +19,7 @@ internal sealed partial class BackupReader
             throw BackupException.Damaged(DescribeDamage(BackupNames.Owner, exists: false), null);
         foreach (var folder in names.Select(static name => name.Split('/')).Where(static parts => parts.Length > 3).Select(static parts => parts[1]).Distinct(StringComparer.Ordinal))
         {
-            // A concurrent upload or deletion can look like damage once.
+            // Retry once, because a concurrent upload or deletion can look like corruption.
             var group = await DescribeAsync(folder, readsData, cancellationToken).ConfigureAwait(false);
             groups.Add(group.Problems.Count == 0 ? group : await DescribeAsync(folder, readsData, cancellationToken).ConfigureAwait(false));
         }
@@ -72,7 +72,10 @@ internal sealed partial class BackupReader
         }
     }
 
-    /// <summary>Adds the period that a snapshot restores. From its start, a restore no longer uses earlier snapshots, even if this snapshot is damaged.</summary>
+    /// <summary>
+    /// Adds the time range that a snapshot can restore. Earlier ranges are cut off at <paramref name="start"/>, because a restore always
+    /// uses the latest snapshot before the requested time, even if that snapshot is corrupted.
+    /// </summary>
     private static void AddRange(List<(DateTimeOffset From, DateTimeOffset To)> ranges, DateTimeOffset start, DateTimeOffset? end, bool continuesRange)
     {
         continuesRange &= ranges.RemoveAll(range => range.From >= start) == 0;

@@ -21,7 +21,7 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>Returns the cluster that the backup belongs to, or null if the store has no backup.</summary>
     public async Task<BackupOwner?> ReadOwnerAsync(CancellationToken cancellationToken)
     {
-        // The listing comes first, because a marker is written after the owner and therefore proves that the owner must exist.
+        // List the cluster markers first. They are written after the owner object, so any marker proves that the owner object must exist.
         var markers = await client.ListAsync(BackupNames.Clusters, cancellationToken).ConfigureAwait(false);
         var (exists, body) = await client.ReadAsync(BackupNames.Owner, cancellationToken).ConfigureAwait(false);
         if (!exists && markers.Count == 0)
@@ -61,7 +61,7 @@ internal sealed partial class BackupReader(BackupClient client)
         }
         catch (BackupException error) when (error.Problem == BackupProblem.Damaged)
         {
-            // A plan needs several requests, so a concurrent upload or deletion can look like damage once.
+            // Retry once. Planning needs several requests, so a concurrent upload or deletion can look like corruption.
             return await PlanAsync(folder, limit, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -82,7 +82,7 @@ internal sealed partial class BackupReader(BackupClient client)
             if (body is null || BodyBuffer.ReadEntries(body.Bytes.Span) is not { } stored || (ulong)stored.Count != log.Last - log.First + 1)
                 throw BackupException.Damaged(DescribeDamage(log.Format(point.Epoch.Name), exists), point.Index.GetUsableTimeBefore(log.FirstTime));
 
-            // Clusters that run on copies of the same volumes share a history id, so only Raft's log matching tells their entries apart.
+            // Clusters that run on copies of the same volumes share a history id, so only Raft's log matching distinguishes their entries.
             var overlap = (int)(next - log.First);
             if (term != (overlap == 0 ? BodyBuffer.ReadPreviousTerm(body.Bytes.Span) : stored[overlap - 1].Entry.Term))
                 throw BackupException.Damaged($"the backup object {log.Format(point.Epoch.Name)} continues another log", point.Index.GetUsableTimeBefore(log.FirstTime));
@@ -109,7 +109,7 @@ internal sealed partial class BackupReader(BackupClient client)
     /// <summary>Throws if the cluster from which an epoch was restored has kept writing, so that the backup has two current histories.</summary>
     public async Task CheckForSecondWriterAsync(BackupIndex index, BackupEpoch epoch, CancellationToken cancellationToken)
     {
-        // The copy may have been restored, recovered or rolled back again, so any epoch before the last restore can be the original.
+        // The restored cluster may have started more epochs since, so any epoch before the last restore can belong to the original cluster.
         var lastRestore = index.Epochs.FindLastIndex(other => other.Name.Number <= epoch.Name.Number && other.Record.History.IsUnconfirmedRestore);
         foreach (var replaced in index.Epochs.Take(lastRestore))
         {
@@ -182,7 +182,9 @@ internal sealed partial class BackupReader(BackupClient client)
             : BackupException.Damaged($"the first snapshot is missing or was never completed (to start empty, delete the objects below {BackupNames.GetIndexPrefix(index.Folder)})", null);
     }
 
-    /// <summary>Returns the last point that starts from a snapshot, its log index, and an error if later entries are missing.</summary>
+    /// <summary>
+    /// Returns the latest restore point that is based on a snapshot, its log index, and an error if later entries are missing.
+    /// </summary>
     private async Task<(RestorePoint Point, ulong End, BackupException? Hole)> PlanFromAsync(
         BackupIndex index, SnapshotName snapshot, List<LogName> logs, CancellationToken cancellationToken)
     {

@@ -4,7 +4,10 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Groups.Backups.Driver;
 
-/// <summary>Claims the destination for the cluster and an epoch for a history, and deletes expired restore points.</summary>
+/// <summary>
+/// Claims the backup store for this cluster, assigns an epoch (a numbered section of the backup) to each history of a group, and deletes
+/// expired restore points.
+/// </summary>
 internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
 {
     private const int MaxDeletionsPerListing = 50_000;
@@ -45,7 +48,7 @@ internal sealed class EpochWriter(GroupBackup group, BackupReader reader)
             BackupNames.GetDataPrefix(group.Folder), item => BackupNames.IsDataBefore(item.Name, oldest) ? item.Name : null,
             static (_, count) => count == MaxDeletionsPerListing, stop).ConfigureAwait(false);
 
-        // The index objects are deleted last, because they tell the next run that this run was incomplete.
+        // Delete the index objects last, so that the next run resumes an incomplete deletion.
         foreach (var name in expired.Count < MaxDeletionsPerListing ? expired.Concat(index.Expired) : expired)
             await _client.DeleteAsync(name, stop).ConfigureAwait(false);
     }

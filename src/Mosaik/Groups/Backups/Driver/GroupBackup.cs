@@ -41,7 +41,6 @@ internal sealed class GroupBackup : IAsyncDisposable
     /// <summary>Canceled when the group has stopped on this node.</summary>
     public CancellationToken Stopped { get; }
 
-    /// <summary>The core of the current member.</summary>
     public RaftCore? Raft { get; private set; }
 
     /// <summary>The history that is backed up. Null until the group has something to back up.</summary>
@@ -72,14 +71,14 @@ internal sealed class GroupBackup : IAsyncDisposable
     /// <summary>Whether the group only elects a leader. Its backup keeps the terms, which applications use as fencing tokens.</summary>
     public bool IsStateless => Context.ApplyWatchdog.Machine == typeof(NoOp);
 
-    /// <summary>Returns a clause that says why a group is never backed up, or null if it is.</summary>
+    /// <summary>Returns the reason why a group is never backed up, or null if the group is backed up.</summary>
     public static string? FindExclusion(GroupContext context) =>
         !context.RequiresQuorum ? "it has no quorum (Safety.Available)"
         : context.Options.DescribesProcesses ? "it only lists running processes, and needs no backup"
         : context.Options.IsStored == false && context.Node.Data is not null ? "its option IsStored is false"
         : null;
 
-    /// <summary>Switches to a new member.</summary>
+    /// <summary>Switches to the Raft core of a new or restarted member.</summary>
     public void Attach(RaftCore raft)
     {
         _uploader?.Close();
@@ -89,7 +88,7 @@ internal sealed class GroupBackup : IAsyncDisposable
             raft.ObserveCommits((first, last) => OnCommitting(raft, _audit, first, last));
     }
 
-    /// <summary>Starts or closes the uploader. Runs in each step, after the history has been updated.</summary>
+    /// <summary>Starts or closes the uploader. Runs in each event loop iteration, after the history has been updated.</summary>
     public void EndStep(RaftCore raft, HistoryGate gate)
     {
         if (Node.Destination is not { } destination || !raft.IsVoter)
@@ -106,7 +105,7 @@ internal sealed class GroupBackup : IAsyncDisposable
             _audit?.Expect(history, 1);
         History = history;
 
-        // An operator's choice between two histories changes the superseded ids, which can entitle this history to the next epoch.
+        // When an operator resolves a split brain, the superseded ids change. Restart the uploader, which may now claim the next epoch.
         var isLeader = raft.Role == RaftRole.Leader;
         if (_uploader is { IsClosed: false } current && !(isLeader && current.Term == raft.Term && current.History.Superseded == history?.Superseded))
             current.Close();

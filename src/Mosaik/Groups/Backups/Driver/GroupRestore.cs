@@ -23,7 +23,7 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
 
     public static GroupSuspension Loading { get; } = new(SuspensionKind.Rejoining, "this node is restoring it from the backup") { LacksState = true };
 
-    /// <summary>Set while the member loads a restore point. The member has no bonds meanwhile, so no leader can change its state.</summary>
+    /// <summary>Set while the member loads a restore point. The member is disconnected meanwhile, so no leader can change its state.</summary>
     public GroupSuspension? Suspension { get; private set; }
 
     /// <inheritdoc cref="RestorePlan.Deviation"/>
@@ -32,10 +32,10 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
     /// <summary>Why the group can neither be restored nor start empty, or null.</summary>
     public string? Refusal => _verdict is { Restores: false } verdict && verdict != Pending ? verdict.Reason : null;
 
-    /// <summary>Forgets the result of the lookup, because the backup may have changed since the previous member started.</summary>
+    /// <summary>Discards the result of the lookup, because the backup may have changed since the previous member started.</summary>
     public void Reset() => (_verdict, _nextLookupAt) = (Pending, TimeSpan.Zero);
 
-    /// <summary>Returns what the backup means for the group's bootstrap, or null if the group may start empty.</summary>
+    /// <summary>Returns whether the group must be restored or must wait, or null if the group may bootstrap empty.</summary>
     public BackupVerdict? GetVerdict()
     {
         if (group.Context.Now >= _nextLookupAt)
@@ -47,7 +47,7 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
         return _verdict;
     }
 
-    /// <summary>Starts to restore the point that the settings name. The point is looked up again, because the verdict may be old.</summary>
+    /// <summary>Starts restoring the configured restore point. Repeats the lookup, because the previous result may be stale.</summary>
     public void Begin()
     {
         Suspension = Loading;
@@ -75,7 +75,7 @@ internal sealed class GroupRestore(GroupBackup group, RestorePlanner planner)
         group.Start(() => LoadAsync(new BackupReader(reader.Client with { KeepsTrying = keepsTrying ? LogAndRetry : null }), point, state));
     }
 
-    /// <summary>Starts the new history when the point has been loaded. Runs in each step.</summary>
+    /// <summary>Starts the new history when the restore point has been loaded. Runs in each event loop iteration.</summary>
     /// <exception cref="BackupException">The point cannot be restored. The exception stops the group.</exception>
     public void Advance(HistoryGate gate, RaftEffects effects)
     {

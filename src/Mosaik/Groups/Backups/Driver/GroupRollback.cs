@@ -18,7 +18,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
     private long _undoTime;
     private bool _awaitsQuorum;
 
-    /// <summary>Whether the group describes the present, such as who holds a lock, so that an earlier state would be wrong.</summary>
+    /// <summary>Whether the group must never be rolled back, because it holds live coordination state such as lock ownership.</summary>
     public bool IsExcluded { get; set; }
 
     /// <summary>Whether a migration has filled the group, so that earlier data is in another group.</summary>
@@ -26,11 +26,11 @@ internal sealed partial class GroupRollback(GroupBackup group)
 
     public bool IsActive => _request is not null;
 
-    /// <summary>The time that restores all writes that this node's last rollback has discarded, in Unix milliseconds, or 0. Thread-safe.</summary>
+    /// <summary>The restore time that undoes this node's last rollback, in Unix milliseconds, or 0. Thread-safe.</summary>
     public long UndoTime { get => Volatile.Read(ref _undoTime); private set => Volatile.Write(ref _undoTime, value); }
 
     /// <summary>
-    /// Whether a failed download ends the rollback. While the other voters serve, the rollback must not discard their writes hours later.
+    /// Whether a failed download aborts the rollback. If the other voters keep serving, a retry could discard their writes hours later.
     /// </summary>
     public bool CanAbandon => _request is { OthersHaveQuorum: true };
 
@@ -90,7 +90,8 @@ internal sealed partial class GroupRollback(GroupBackup group)
         (_request, _awaitsQuorum, UndoTime) = (null, true, 0);
         request.Result.TrySetResult(null);
 
-        // Revisions continue at StartedAt in microseconds. An earlier restore on a node with a faster clock may have passed that value.
+        // The new log starts at the index StartedAt, converted to microseconds. That index must exceed the current one, which an earlier
+        // restore on a node with a faster clock may have advanced.
         return restored with { IsUnconfirmedRestore = false, StartedAt = Math.Max(restored.StartedAt, (long)(request.Last.Index.Value / 1000) + 1000) };
     }
 
@@ -128,7 +129,7 @@ internal sealed partial class GroupRollback(GroupBackup group)
     private sealed record Request(RestorePoint Point, LogCursor Last, bool OthersHaveQuorum, Completion<string?> Result);
 }
 
-/// <summary>Either the point to restore, or a clause that says why the group keeps its state.</summary>
+/// <summary>Either the point to restore, or the reason why the group is skipped.</summary>
 internal sealed record RollbackPlan(RestorePoint? Point, string? Exclusion)
 {
     public const string NotConfigured = "Mosaik:Backup is not set on its leader";

@@ -34,7 +34,6 @@ internal sealed class NodeBackup : IDisposable
 
     public LogLimiter Warnings { get; }
 
-    /// <summary>The wall-clock time in Unix milliseconds.</summary>
     public long Time => Context.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <inheritdoc cref="BackupLimits.BufferBytes"/>

@@ -55,7 +55,7 @@ internal sealed class RestorePlanner(GroupBackup group)
     private bool IsOccupied(BackupOwner? owner, BackupIndex? index) => (index?.Snapshots.Count > 0 && !group.IsStateless)
         || owner?.Matches((UniqueId)group.Context.NetworkId, group.Context.Node.Cluster.GetKnownIds()) == false;
 
-    /// <summary>Continues the identity of the cluster that wrote the backup, which entitles this cluster to write to the same destination.</summary>
+    /// <summary>Adopts the ids of the cluster that wrote the backup, so that this cluster may write to the same destination.</summary>
     private void AdoptCluster(BackupOwner owner)
     {
         if (group.Context.Node.ClusterId is { } configured && !owner.Clusters.Contains(configured))
@@ -71,7 +71,10 @@ internal sealed class RestorePlanner(GroupBackup group)
         return new RestorePlan(null, "the backup contains no write to them, so they started empty");
     }
 
-    /// <summary>Throws if the backup has a group with this name but another id, which a changed type or key would otherwise leave behind.</summary>
+    /// <summary>
+    /// Throws if the backup has a group with this name but another id. Otherwise a changed type or key would silently start the group
+    /// empty.
+    /// </summary>
     private async Task RefuseOtherDefinitionAsync(BackupReader? reader, CancellationToken stop)
     {
         if (reader is null || group.Context.Options.AllowEmptyStart || group.IsStateless)
@@ -91,5 +94,5 @@ internal sealed class RestorePlanner(GroupBackup group)
 
 /// <summary>How a group without data starts.</summary>
 /// <param name="Source">The point to restore and its store, or null to start empty.</param>
-/// <param name="Deviation">A clause that says why the group does not get the state that <c>RestoreFrom</c> names, or null.</param>
+/// <param name="Deviation">Why the restored state differs from the state that <c>RestoreFrom</c> requests, or null.</param>
 internal sealed record RestorePlan((BackupReader Reader, RestorePoint Point)? Source, string? Deviation);

@@ -22,7 +22,7 @@ internal sealed partial class Uploader
     private readonly BackupReader _store;
     private readonly Signal _wake;
 
-    // The lock guards the core and the share of the node's memory budget.
+    // Guards _core and _budgetedBytes, which is this uploader's share of the node's memory budget.
     private readonly Lock _lock = new();
     private readonly UploadCore _core;
     private long _budgetedBytes;
@@ -50,7 +50,6 @@ internal sealed partial class Uploader
     /// <summary>Completes when the uploader has exited. The task never fails.</summary>
     public Task Completion { get; }
 
-    /// <summary>Whether the uploader captures no more entries.</summary>
     public bool IsClosed => _isClosed;
 
     /// <summary>The reason why uploads currently fail, or the problem that the periodic check has found in the destination.</summary>
@@ -82,7 +81,7 @@ internal sealed partial class Uploader
             (mustWake, changedBytes) = (before != (_core.NextDeadline, _core.IsLinked), _core.BytesSinceSnapshot);
         }
 
-        // An open snapshot keeps the values alive that later writes have replaced, so a slow store would otherwise double the state.
+        // An open snapshot retains the values that later writes replace. Abandon it before a slow store doubles the memory use.
         if (_snapshot is { } snapshot && Math.Min(changedBytes, _group.Parts.Machine.LargeState?.StateBytes ?? changedBytes) > _group.Context.Node.Memory.HoldBytes)
             snapshot.Release();
         if (mustWake)
@@ -115,7 +114,7 @@ internal sealed partial class Uploader
         }
         catch (Exception error) when (error is OperationCanceledException || (error is BackupException && _isClosed))
         {
-            // The group has stopped, or OnFailure has logged the error and left the remaining writes to the next leader.
+            // The group has stopped, or HandleFailure has logged the error and left the remaining writes to the next leader.
         }
         catch (Exception error)
         {
@@ -240,7 +239,7 @@ internal sealed partial class Uploader
         _group.LastUploadTime = _group.Node.Time;
     }
 
-    /// <summary>Reports a failure, and returns whether to keep trying. A former leader gives up if it can rely on a successor.</summary>
+    /// <summary>Logs a failure, and returns whether to retry. A former leader stops retrying if a successor can upload its writes.</summary>
     private bool OnFailure(BackupException error)
     {
         _group.LogFailure(_error = error);

@@ -3,8 +3,8 @@ using Mosaik.Primitives;
 namespace Mosaik.Groups.Backups.Protocol;
 
 /// <summary>
-/// A backup cannot be written or restored. Status reports and health checks show the message, so the message is a clause without
-/// credentials or application data.
+/// A backup cannot be written or restored. Status reports and health checks embed the message in a sentence, so the message is a sentence
+/// fragment and must not contain credentials or application data.
 /// </summary>
 internal sealed class BackupException(BackupProblem problem, string message, Exception? cause = null) : MosaikException(message, cause)
 {

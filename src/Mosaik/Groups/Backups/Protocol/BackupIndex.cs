@@ -28,7 +28,7 @@ internal sealed class BackupIndex
 
         foreach (var (name, position, snapshot) in objects)
         {
-            // A delayed request can recreate a manifest after retention has deleted the snapshot's chunks.
+            // Ignore everything before the retention floor: a delayed request can recreate a manifest whose chunks have been deleted.
             if (position.CompareTo(floor) < 0)
                 Expired.Add(name);
             else if (snapshot is not null)
@@ -40,7 +40,7 @@ internal sealed class BackupIndex
 
     public string Folder { get; }
 
-    /// <summary>Whether retention has removed the group's oldest restore points.</summary>
+    /// <summary>Whether the index has a retention floor, which is the marker before which all restore points have expired.</summary>
     public bool HasFloor { get; }
 
     /// <summary>The index objects below the floor that have not been deleted yet.</summary>
@@ -71,7 +71,7 @@ internal sealed class BackupIndex
     public SnapshotName? FindNextInEpoch(SnapshotName snapshot) =>
         _snapshots.ElementAtOrDefault(_snapshots.IndexOf(snapshot) + 1) is { } next && next.Epoch == snapshot.Epoch ? next : null;
 
-    /// <summary>Returns the moment before <paramref name="time"/>, or null if the backup does not reach back that far.</summary>
+    /// <summary>Returns the millisecond before <paramref name="time"/>, or null if the backup does not reach back that far.</summary>
     public long? GetUsableTimeBefore(long time) => FindSnapshotAt(time - 1) is null ? null : time - 1;
 
     /// <summary>Whether a history may start the next epoch, and thereby become the history that a restore uses.</summary>

@@ -42,10 +42,10 @@ internal static class BackupNames
     }
 }
 
-/// <summary>An epoch is the part of a group's backup that one history has written. A restore or recovery starts the next epoch.</summary>
+/// <summary>Names an epoch: the part of a group's backup that one history has written. A restore or recovery starts the next epoch.</summary>
 /// <param name="Folder">The group's folder.</param>
 /// <param name="Number">The position among the group's epochs, from 1.</param>
-/// <param name="History">The start of the history id. Two histories therefore never share a name, even if both have claimed the number.</param>
+/// <param name="History">The abbreviated history id, which keeps object names distinct even if two histories claim the same number.</param>
 internal sealed record EpochName(string Folder, ulong Number, string History)
 {
     public string IndexPrefix => BackupNames.GetEpochPrefix(Folder, Number);
@@ -73,7 +73,9 @@ internal sealed record SnapshotName(EpochName Epoch, ulong Index, long Time, ulo
 /// <param name="Last">The index of the last entry.</param>
 /// <param name="FirstTime">When the first entry was committed.</param>
 /// <param name="LastTime">When the last entry was committed.</param>
-/// <param name="IsLinked">Whether everything before the object was restorable when it was written, so that a gap before it is damage.</param>
+/// <param name="IsLinked">
+/// Whether all earlier entries were restorable when the object was written. If so, a gap before it means lost objects.
+/// </param>
 /// <param name="Bytes">The size of the object, which is not part of its name.</param>
 internal sealed record LogName(ulong First, ulong Last, long FirstTime, long LastTime, bool IsLinked, long Bytes)
 {

@@ -41,7 +41,7 @@ internal sealed record BackupOwner(UniqueId Id, UniqueId Network, long Time, IRe
     }
 }
 
-/// <summary>The claim of a history to an epoch.</summary>
+/// <summary>Records which history of a group owns an epoch.</summary>
 /// <param name="History">The history.</param>
 /// <param name="Time">When the epoch was claimed.</param>
 /// <param name="Name">The group's name.</param>

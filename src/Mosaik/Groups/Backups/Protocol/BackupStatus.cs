@@ -5,7 +5,7 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <summary>The state of the continuous backup on one node. The destination is null if only <c>RestoreFrom</c> is set.</summary>
 internal sealed record BackupStatus(string? Destination, TimeSpan Retention, bool IsEncrypted, IReadOnlyList<GroupBackupStatus> Groups);
 
-/// <summary>The state of one group's backup on one node. The texts are clauses.</summary>
+/// <summary>The state of one group's backup on one node. Errors and reasons are sentence fragments for use in findings.</summary>
 internal sealed record GroupBackupStatus(GroupId Id, string Name)
 {
     /// <summary>The age of the oldest write that the store lacks. Null if another node uploads the group and is not known to be behind.</summary>
@@ -29,7 +29,7 @@ internal sealed record GroupBackupStatus(GroupId Id, string Name)
     public string? Exclusion { get; init; }
 }
 
-/// <summary>What a store can restore of one group.</summary>
+/// <summary>The restore points that a store holds for one group.</summary>
 /// <param name="Folder">The group's folder in the store.</param>
 /// <param name="Name">The group's name.</param>
 /// <param name="Label">The group's kind and types.</param>

@@ -19,7 +19,10 @@ internal sealed class BodyBuffer
 
     public ReadOnlyMemory<byte> Written => _bytes.AsMemory(0, Length);
 
-    /// <summary>Parses the pieces of a snapshot, or returns null if the body is malformed. Each piece is a copy, so that it can be freed alone.</summary>
+    /// <summary>
+    /// Splits a body into the state machine's chunks, or returns null if it is malformed. Each chunk is copied, so that it can be freed
+    /// separately.
+    /// </summary>
     public static List<byte[]>? ReadPieces(ReadOnlySpan<byte> body)
     {
         var reader = new PostcardReader(body);
@@ -46,7 +49,7 @@ internal sealed class BodyBuffer
         return reader.IsValid() ? entries : null;
     }
 
-    /// <summary>Returns the term in the first stamp of a log object, which is the term of the entry that precedes the object.</summary>
+    /// <summary>Returns the term in the first marker of a log object, which is the term of the entry that precedes the object.</summary>
     public static Term ReadPreviousTerm(ReadOnlySpan<byte> body)
     {
         var reader = new PostcardReader(body);
@@ -67,7 +70,9 @@ internal sealed class BodyBuffer
         AddPiece(entry);
     }
 
-    /// <summary>Announces the term and commit time of the next entries. An empty item marks the stamp, because no entry is empty.</summary>
+    /// <summary>
+    /// Writes a marker with the term and commit time of the following entries. A marker starts with a zero length, which no entry has.
+    /// </summary>
     public void AddStamp(Term term, long time)
     {
         var writer = Reserve(0);

@@ -3,7 +3,7 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <summary>The log objects that continue a snapshot without a gap. Objects may overlap, because two leaders can upload the same entries.</summary>
 internal sealed class LogChain
 {
-    /// <summary>The number of bytes that can be downloaded in about the time that one more request takes.</summary>
+    /// <summary>The cost of one request, expressed as the number of bytes that could be downloaded in the same time.</summary>
     public const int RequestCost = 64 * 1024;
 
     /// <param name="snapshot">The snapshot.</param>

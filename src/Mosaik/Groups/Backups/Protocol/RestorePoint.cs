@@ -10,7 +10,8 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// <param name="Time">The point in Unix milliseconds. It precedes the requested time if the backup has no write in between.</param>
 internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long Time)
 {
-    // The margin leaves room for a million revisions that never reached the backup.
+    // A history's first revision is its start time in microseconds, so this margin skips a million revisions that may be missing from the
+    // backup.
     private const long MarginMs = 1000;
 
     /// <summary>The snapshot, or null if the point precedes the group's first write.</summary>
@@ -32,7 +33,7 @@ internal sealed record RestorePoint(BackupIndex Index, BackupEpoch Epoch, long T
         var term = RaftCore.RecoveryTermAfter(histories.Select(static history => history.RecoveryTerm).Append(lastTerm).Max());
         var restored = Epoch.Record.History;
 
-        // Revisions continue at StartedAt in microseconds, so the history must start after all earlier ones even if the clock has gone back.
+        // Revisions are derived from StartedAt, so the history must start after all earlier histories even if the clock has gone back.
         var previousEnd = Math.Max(LastWrite, histories.Max(static history => history.StartedAt) + Math.Max(0, LastWrite - Index.Epochs[^1].Record.Time));
 
         // A group that is restored to a time before its first write must not inherit the time of that write.

@@ -29,7 +29,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
     /// <summary>The entry that makes the restoring member the only voter, with the restored feature level.</summary>
     public ConfigEntry Recovery { get; private set; } = new(ConfigChangeKind.Rebuild, voters.Members[0], voters);
 
-    /// <summary>Loads a snapshot, and releases each piece as soon as the state machine has read it.</summary>
+    /// <summary>Loads a snapshot, and releases each chunk as soon as the state machine has read it.</summary>
     public void Load(SnapshotName name, SnapshotManifest manifest, List<byte[]> pieces)
     {
         SetLevel(manifest.Level, manifest.IsSealed);
@@ -37,7 +37,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
         (snapshots ?? throw new BackupException(BackupProblem.Mismatch, "the backup contains a snapshot, but this state machine cannot load snapshots"))
             .Restore(Release(), Applied);
 
-        // The first piece is kept, because a collection reads its first piece again after the others.
+        // The first chunk is kept, because a collection reads that chunk again after the others.
         IEnumerable<ReadOnlyMemory<byte>> Release()
         {
             for (var i = 0; i < pieces.Count; i++)
@@ -49,7 +49,6 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
         }
     }
 
-    /// <summary>Adds the next entries of the log.</summary>
     public void Apply(List<LogEntry> entries)
     {
         var term = Applied.Term;
@@ -84,7 +83,7 @@ internal sealed class RestoredState(IRaftMachine machine, ISnapshotStore? snapsh
 
     private ConfigEntry ReplaceVoters(ReadOnlySpan<byte> bytes)
     {
-        // Entries that change the level or the seal state their own voter count, so they can be read without the group's original count.
+        // Activate and Seal entries include their voter count, so they can be parsed without knowing the group's original count.
         if (!ConfigEntry.TryRead(bytes, 0, out var entry) || entry is not { Change: ConfigChangeKind.Activate or ConfigChangeKind.Seal })
             return Recovery;
         SetLevel(entry.Level, entry.IsSealed);

@@ -6,11 +6,11 @@ namespace Mosaik.Groups.Backups.Protocol;
 /// Buffers the entries that a leader commits, and decides what to upload next (docs/protocol/continuous-backup.md#uploading).
 /// </summary>
 /// <remarks>
-/// The buffered and uploaded entries form one run without gaps. The run is linked if the store can restore the index at which the run
-/// starts. A run that is not linked, or that was dropped to free memory, needs a snapshot.
+/// The buffered and uploaded entries form one range without gaps. The range is <i>linked</i> to the backup if the store can restore the
+/// index at which the range starts. A range that is not linked, or that was dropped to free memory, needs a snapshot.
 /// </remarks>
 /// <param name="limits">The sizes of objects.</param>
-/// <param name="machine">Tells writes from lease renewals.</param>
+/// <param name="machine">Distinguishes writes from lease renewals.</param>
 /// <param name="committed">The commit index at which buffering starts.</param>
 /// <param name="startedAt">The current time on the node's monotonic clock.</param>
 /// <param name="startTime">The current time in Unix milliseconds.</param>
@@ -30,7 +30,6 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
     /// <summary>The last index that the store is known to restore, or 0.</summary>
     public ulong Restorable { get; private set; }
 
-    /// <summary>The memory that the buffered entries use.</summary>
     public long Bytes { get; private set; }
 
     /// <summary>The size of all entries that were committed since the last snapshot began.</summary>
@@ -109,7 +108,9 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         UpdateLink();
     }
 
-    /// <summary>Returns the next log object if it is due. The caller must upload it and call <see cref="EndUpload"/> before it takes another.</summary>
+    /// <summary>
+    /// Returns the next log object if it is due. The caller must upload it and call <see cref="EndUpload"/> before the next call.
+    /// </summary>
     /// <param name="now">The current time.</param>
     /// <param name="isFinal">Whether no more entries will be captured, so that waiting for more is pointless.</param>
     public (LogName Name, ReadOnlyMemory<byte> Body)? BeginUpload(TimeSpan now, bool isFinal)
@@ -121,7 +122,7 @@ internal sealed class UploadCore(BackupLimits limits, IRaftMachine machine, ulon
         if (_batches.Count == 0)
             _nextUploadAt = now + Interval;
 
-        // A later leader may have left a gap before its snapshot, so entries before that snapshot prove nothing about their predecessors.
+        // A later leader may have left a gap before its snapshot, so a batch that starts before that snapshot is not marked as linked.
         var isLinked = IsLinked && batch.First > _chainStart;
         return (new LogName(batch.First, batch.Last, batch.FirstTime, batch.LastTime, isLinked, batch.Body.Length), batch.Body.Written);
     }

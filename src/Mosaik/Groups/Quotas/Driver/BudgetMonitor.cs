@@ -91,7 +91,7 @@ internal sealed class BudgetMonitor(GroupsContext context, NetworkGroups groups)
 
             foreach (var group in drivers.Where(static group => group.Quota.IsTooSmall))
                 group.Loop.Wake(); // the group's state may fit within the quota now
-            var report = Read(groups, UsageReport.AnnouncedGroups)!; // not null, because Start has set Budget.Changed
+            var report = Read(groups, UsageReport.AnnouncedGroups)!; // not null, because Start has set the budget's callback
             Report("memory", report.Memory, report.MemoryFix);
             Report("disk", report.Disk, UsageReport.DiskFix);
             Announce(report);

@@ -54,13 +54,13 @@ internal sealed partial class GroupQuota
     private bool TryReserve(long bytes)
     {
         var inFlight = Budget.AddInFlight(bytes);
-        if (bytes == 0 || bytes + (inFlight * Math.Min(_members.Length + 1, MaxShares)) <= FindTightestQuota().Room)
+        if (bytes == 0 || bytes + (inFlight * Math.Min(_members.Length + 1, MaxShares)) <= FindTightestQuota().FreeBytes)
             return true;
         Release(bytes);
         return false;
     }
 
-    private (long Room, MemberUsage? Member, bool IsDisk) FindTightestQuota()
+    private (long FreeBytes, MemberUsage? Member, bool IsDisk) FindTightestQuota()
     {
         var smallest = FreeCapacityOn(null, Budget.Memory, Budget.Disk, 0);
         foreach (var member in _members)
@@ -69,14 +69,14 @@ internal sealed partial class GroupQuota
             // grown to the size of the local state.
             if (member is { MayVote: true, Report: { } report }
                 && FreeCapacityOn(member, report.Memory, report.Disk, Math.Max(0, (Volatile.Read(ref _state) - member.Size?.Memory) ?? 0)) is var other
-                && other.Room < smallest.Room)
+                && other.FreeBytes < smallest.FreeBytes)
                 smallest = other;
         }
 
         return smallest;
     }
 
-    private (long Room, MemberUsage? Member, bool IsDisk) FreeCapacityOn(MemberUsage? member, Usage memory, Usage disk, long growth) =>
+    private (long FreeBytes, MemberUsage? Member, bool IsDisk) FreeCapacityOn(MemberUsage? member, Usage memory, Usage disk, long growth) =>
         IsStored && disk.Room / QuotaRules.DiskCopies is var room && room < memory.Room ? (room - growth, member, true) : (memory.Room - growth, member, false);
 
     private QuotaExceededException ReportQuotaExceeded(long bytes)

@@ -25,7 +25,6 @@ internal sealed class NodeBudget
 
     public IResourceProbe? Probe { get; }
 
-    /// <summary>Whether the application has set a quota.</summary>
     public bool IsConfigured { get; }
 
     public bool MeasuresDisk => !_diskSetting.IsOff;
@@ -66,7 +65,6 @@ internal sealed class NodeBudget
 
     public Usage Memory => new(Retained + Math.Min(Droppable, QuotaRules.MinSpare(MemoryLimit)), MemoryLimit);
 
-    /// <summary>The size of all files in the data directory.</summary>
     public long FileBytes => Volatile.Read(ref _files);
 
     public Usage Disk => QuotaRules.Disk(Volatile.Read(ref _diskLimit), Stored.Bytes, Volatile.Read(ref _files));

@@ -15,7 +15,7 @@ internal sealed class HeapGuardCore(long heapLimit)
     // Requiring some growth between two collections prevents constant collecting when live objects fill the heap.
     private long MinGrowth => _margin / 4;
 
-    /// <summary>Returns a delay that is too short for the process to fill the rest of the heap.</summary>
+    /// <summary>Returns a poll interval that is short enough that the process cannot fill the rest of the heap between two polls.</summary>
     public TimeSpan GetPollInterval(long heapSize) => TimeSpan.FromMilliseconds(Math.Clamp((heapLimit - heapSize) / MaxAllocatedBytesPerMs, 10, 1000));
 
     /// <summary>Records the heap's size, including garbage, and returns whether the young generations must be collected.</summary>

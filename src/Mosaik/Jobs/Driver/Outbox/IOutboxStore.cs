@@ -17,7 +17,7 @@ internal interface IOutboxStore
     /// <summary>Returns whether the rows with an address were written for a queue.</summary>
     bool IsAddressedTo(string address, JobDriver queue);
 
-    /// <summary>Tells the operator why none of the open queues has an address, and what to do with the rows.</summary>
+    /// <summary>Explains why an address matches no open queue, and what the operator should do with its rows.</summary>
     string ExplainUnknownAddress(string address, IEnumerable<JobDriver> queues);
 
     /// <summary>Maps the address of each queue that has rows to the creation time of its oldest row.</summary>
@@ -26,6 +26,8 @@ internal interface IOutboxStore
     /// <summary>Reads the cursor and the oldest committed rows. Returns null if there are no rows, or if the cursor has moved meanwhile.</summary>
     ValueTask<OutboxPage?> ReadAsync(string queue, int maxRows, CancellationToken cancellationToken);
 
-    /// <summary>Applies an acknowledgement, and returns whether it took effect and <see cref="OutboxAck.ShowsRestore"/>.</summary>
+    /// <summary>
+    /// Applies an acknowledgement. Returns true if it took effect and revealed a restore (<see cref="OutboxAck.ShowsRestore"/>).
+    /// </summary>
     ValueTask<bool> AcknowledgeAsync(OutboxAck ack, CancellationToken cancellationToken);
 }

@@ -20,7 +20,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
     private readonly Lock _lock = new();
     private readonly ForwarderCore _core = new(store.PollInterval, services.Groups.Context.Now);
 
-    /// <summary>Returns a queue's name followed by a part of an id. The id keeps jobs away from a queue with another format or secret.</summary>
+    /// <summary>Returns a queue's name followed by an id prefix. The id prevents delivery to a queue with another format or secret.</summary>
     public static string FormatAddress(JobDriver queue, UniqueId id) => $"{queue.Name}@{Convert.ToHexStringLower(id.AsSpan()[..8])}";
 
     public static UInt128 CreateId(GroupsContext context)
@@ -47,11 +47,11 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         {
             if (_context.Now >= _core.NextPollAt)
                 await PollAsync(stop).ConfigureAwait(false);
-            List<(string Queue, string? Obstacle)> due;
+            List<(string Queue, string? Blocker)> due;
             lock (_lock)
                 due = _core.TakeDue();
             tasks.RemoveAll(static task => task.IsCompleted);
-            tasks.AddRange(due.Select(next => DrainAsync(next.Queue, next.Obstacle, stop)));
+            tasks.AddRange(due.Select(next => DrainAsync(next.Queue, next.Blocker, stop)));
             await _signal.WaitAsync(TimeMath.Max(_core.NextPollAt - _context.Now, TimeSpan.Zero), CancellationToken.None).ConfigureAwait(false);
         }
 
@@ -80,7 +80,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         {
             var queues = services.List<QueueInstance>().ConvertAll(static open => open.Driver);
 
-            // A retry starts with one job, because the queue also writes refused batches to its log.
+            // A retry starts with one job, because even a rejected batch is written to the queue's log.
             obstacle = queues.Find(open => store.IsAddressedTo(address, open)) is { } queue
                 ? await ForwardAsync(queue, address, obstacle is null ? OutboxBatch.MaxJobs : 1, stop).ConfigureAwait(false)
                 : store.ExplainUnknownAddress(address, queues);
@@ -110,7 +110,10 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
         return null;
     }
 
-    /// <summary>Logs a new kind of failure. The returned text omits the exception's message, because every node can read findings.</summary>
+    /// <summary>
+    /// Logs a failure unless it repeats the previous one. The returned text omits the exception's message, because every node can read
+    /// findings.
+    /// </summary>
     private string Report(Exception error, string? previous, CancellationToken stop)
     {
         var obstacle = $"The last attempt failed with {error.GetType().Name.Split('`')[0]}; log event 9150 has the details.";
@@ -126,7 +129,7 @@ internal sealed class OutboxForwarder(IOutboxStore store, ServiceRegistry servic
             return [.. _core.FindStuck(_context.Now).Select(stuck => new Finding(
                 "outbox-stuck", FindingLevel.Degraded,
                 $"The outbox of {store.Name} {(stuck.Queue is null ? "cannot be read" : $"has overdue jobs for the work queue {SettingText.Visible(stuck.Queue)}")}.",
-                FormattableString.Invariant($"The delay is {stuck.Age.TotalSeconds:F0} s. {stuck.Obstacle ?? "Forwarding is slow, or is waiting for a reply."}"),
+                FormattableString.Invariant($"The delay is {stuck.Age.TotalSeconds:F0} s. {stuck.Blocker ?? "Forwarding is slow, or is waiting for a reply."}"),
                 "Committed jobs are kept, but do not run.",
                 "Make sure that a node can reach both the outbox and the queue, and that the queue has a quorum and free space."))];
         }

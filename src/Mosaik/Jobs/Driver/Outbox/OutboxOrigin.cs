@@ -17,7 +17,7 @@ internal static class OutboxOrigin
         Headers = new Dictionary<string, string>(options?.Headers?.AsEnumerable() ?? [], StringComparer.Ordinal) { [Header] = table.ToString(null, null) },
     };
 
-    /// <summary>Waits until a job's table is up to date, if this node has opened that table.</summary>
+    /// <summary>If this node has opened the table that committed the job, waits until the local replica of that table is up to date.</summary>
     public static async ValueTask CatchUpAsync(ServiceRegistry services, byte[] body, CancellationToken stop)
     {
         var table = JobBody.HasCustomHeaders(body) ? new JobBody(body).ReadHeaders().GetValueOrDefault(Header) : null;

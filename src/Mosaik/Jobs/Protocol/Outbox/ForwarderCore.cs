@@ -46,7 +46,7 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     public void OnPollFailed(string obstacle, TimeSpan now) => (NextPollAt, PollObstacle) = (now + pollInterval, obstacle);
 
     /// <summary>Returns the queues to forward to now, each with the reason why its last attempt failed.</summary>
-    public List<(string Queue, string? Obstacle)> TakeDue()
+    public List<(string Queue, string? Blocker)> TakeDue()
     {
         List<(string, string?)> due = [];
         foreach (var (queue, destination) in _queues.Where(static entry => entry.Value is { IsDue: true, IsRunning: false }))
@@ -68,9 +68,9 @@ internal sealed class ForwarderCore(TimeSpan pollInterval, TimeSpan startedAt)
     }
 
     /// <summary>Returns the queues whose rows are overdue. A null queue means that the outbox itself cannot be read.</summary>
-    public IEnumerable<(string? Queue, TimeSpan Age, string? Obstacle)> FindStuck(TimeSpan now) => _queues
-        .Select(entry => (Queue: (string?)entry.Key, Age: now - (entry.Value.Oldest?.Since ?? now), entry.Value.Obstacle))
-        .Prepend((Queue: null, Age: now - _polledAt, Obstacle: PollObstacle))
+    public IEnumerable<(string? Queue, TimeSpan Age, string? Blocker)> FindStuck(TimeSpan now) => _queues
+        .Select(entry => (Queue: (string?)entry.Key, Age: now - (entry.Value.Oldest?.Since ?? now), Blocker: entry.Value.Obstacle))
+        .Prepend((Queue: null, Age: now - _polledAt, Blocker: PollObstacle))
         .Where(static wait => wait.Age >= StuckAfter);
 
     private Destination GetOrAdd(string queue) => _queues.TryGetValue(queue, out var destination) ? destination : _queues[queue] = new();

@@ -23,7 +23,7 @@ internal sealed record OutboxPage(string Queue, OutboxCursor Cursor, OutboxRow[]
             .Select(row => new OutboxJob(row.Id, row.Job, Math.Clamp(wallTime - row.CreatedAt, 0, JobLimits.DelayMs))),
     ]);
 
-    /// <summary>Returns the change that the queue's receipt calls for in the outbox, or null if the queue had no space for the batch.</summary>
+    /// <summary>Returns the acknowledgement to apply to the outbox, or null if the queue had no space for the batch.</summary>
     public OutboxAck? CreateAck(OutboxReceipt? receipt) =>
         (receipt?.Token ?? 0) == Cursor.Token ? null : new(Queue, Cursor, receipt?.Ids ?? [], receipt?.Token ?? 0, receipt?.Previous == Cursor.Token);
 }

@@ -10,7 +10,9 @@ internal sealed class OutboxReceipts
 
     public OutboxReceipt? Find(UInt128 source) => _receipts.GetValueOrDefault(source);
 
-    /// <summary>Enqueues the jobs of a batch until one does not fit, unless the queue has accepted another batch in its place.</summary>
+    /// <summary>
+    /// Enqueues the jobs of a batch until one does not fit. Ignores the batch if its expected token is not the outbox's latest token.
+    /// </summary>
     public void Accept(OutboxBatch batch, Func<OutboxJob, bool> tryEnqueue)
     {
         if ((Find(batch.Source)?.Token ?? 0) != batch.Expected)
@@ -23,7 +25,7 @@ internal sealed class OutboxReceipts
             Add(new OutboxReceipt(batch.Source, batch.Expected, token, accepted));
     }
 
-    /// <summary>Stores a receipt, and replaces the previous receipt of the same source.</summary>
+    /// <summary>Stores a receipt, and replaces the previous receipt of the same outbox.</summary>
     public void Add(OutboxReceipt receipt)
     {
         Bytes += CountBytes(receipt) - CountBytes(Find(receipt.Source));
@@ -54,5 +56,7 @@ internal sealed record OutboxBatch(UInt128 Source, ulong Expected, ulong Token, 
 /// <param name="WaitedMs">The time that the job has spent in the outbox, which is subtracted from its delay.</param>
 internal readonly record struct OutboxJob(UInt128 Id, byte[] Job, long WaitedMs);
 
-/// <summary>Records that a queue has enqueued the rows <c>Ids</c> in the batch <c>Token</c>, which followed the batch <c>Previous</c>.</summary>
+/// <summary>
+/// Records the ids of the rows that a queue has enqueued from one batch, with the tokens of that batch and of the previous batch.
+/// </summary>
 internal sealed record OutboxReceipt(UInt128 Source, ulong Previous, ulong Token, UInt128[] Ids);

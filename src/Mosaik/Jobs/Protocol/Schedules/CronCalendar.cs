@@ -11,7 +11,6 @@ internal sealed class CronCalendar(CronExpression expression, TimeZoneInfo zone)
     /// <summary>A time after all occurrences: the start of the year 2400, which is within the range of Cronos.</summary>
     public const long Never = 13_569_465_600_000;
 
-    /// <summary>Parses an expression from the application.</summary>
     /// <exception cref="ArgumentException">The expression is invalid or never occurs.</exception>
     public static CronCalendar Parse(string cron, TimeZoneInfo zone)
     {
@@ -22,7 +21,7 @@ internal sealed class CronCalendar(CronExpression expression, TimeZoneInfo zone)
         return calendar.FindNext(0) != Never ? calendar : throw new ArgumentException($"The cron expression \"{cron}\" never occurs. Check its day and month.", nameof(cron));
     }
 
-    /// <summary>Returns the calendar of a stored rule, or null if this host does not know the time zone or the syntax.</summary>
+    /// <summary>Parses a stored rule, or returns null if this host does not know the time zone or the syntax.</summary>
     public static CronCalendar? Find(ScheduleRule rule) =>
         TimeZoneInfo.TryFindSystemTimeZoneById(rule.Zone, out var zone) && TryParse(rule.Cron) is { } parsed ? new(parsed, zone) : null;
 

@@ -26,11 +26,9 @@ internal static class LevelOneSchedules
         return [.. records.Where(record => record.Name == name || record.Name.StartsWith(prefix, StringComparison.Ordinal))];
     }
 
-    /// <summary>Returns the version that the records of one schedule represent.</summary>
     public static ScheduleVersion GetVersion(Occurrence[] records) =>
         new(0, Array.Find(records, IsProgress)?.At ?? 0, records.Select(GetNumber).DefaultIfEmpty().Max());
 
-    /// <summary>Converts all records of a queue to schedules.</summary>
     public static IEnumerable<StoredSchedule> Read(IEnumerable<Occurrence> records) => records
         .GroupBy(static record => IsProgress(record) ? record.Name : record.Definition.Split(Separator)[0], StringComparer.Ordinal)
         .Select(static group => ReadSchedule(group.Key, [.. group]));

@@ -24,7 +24,7 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
     // Followers give the leader this much time to run a schedule that any node can run, so that each payload is usually sent only once.
     private const long FollowerDelayMs = 2000;
 
-    // If the last occurrence stays more than MaxWaitMs in the future for RestartAfter, the schedule restarts from the corrected time. After
+    // If the last occurrence stays more than MaxWaitMs in the future for RestartDelay, the schedule restarts from the corrected time. After
     // a smaller or briefer backward clock jump, the schedule waits instead, so that no occurrence runs twice.
     private const long MaxWaitMs = 50_000;
     private static readonly TimeSpan RestartAfter = TimeSpan.FromSeconds(20);
@@ -35,7 +35,7 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
     private readonly HashSet<string> _inFlight = new(StringComparer.Ordinal);
     private readonly SortedList<string, ScheduleDeclaration> _declarations = new(StringComparer.Ordinal);
 
-    // The schedules that this process has not yet brought in line with its release since it started. Null before the first plan.
+    // The schedules that this process has not yet reconciled with its declarations since it started. Null before the first plan.
     private HashSet<string>? _unreconciled;
     private ulong? _application;
     private TimeSpan _declaredAt;
@@ -53,7 +53,9 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
 
     public bool HasWork(ScheduleSet schedules) => schedules.All.Count + _declarations.Count + Overdue > 0;
 
-    /// <summary>Sets all schedules that this node's release declares. A null application means that the node no longer represents a release.</summary>
+    /// <summary>
+    /// Sets all schedules that this node's release declares. A null application withdraws the declarations, as during a shutdown.
+    /// </summary>
     public void Declare(string? application, IEnumerable<ScheduleDeclaration> declarations, TimeSpan now)
     {
         (_application, _declaredAt, _unreconciled) = (application is null ? null : LevelOneSchedules.Hash(application) | 1, now, null);
@@ -127,8 +129,9 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
         .MoveTo(_unreconciled?.Contains(declaration.Name) == true ? GetStartTime(input) : input.Wall, declaration.Calendar));
 
     /// <summary>
-    /// A starting process imposes its release once. Afterwards the process accepts the rule of another release until the node that recorded
-    /// that rule is gone. The stored rule therefore ends up as the rule of the surviving release, in whatever order replicas are replaced.
+    /// Reconciles a stored schedule with the local declaration. A process writes its own rule once, at startup. If another release
+    /// overwrites the rule later, this process accepts that until the declaring node is gone. The rule of the surviving release therefore
+    /// wins, in whatever order replicas are replaced.
     /// </summary>
     private ScheduleChange? Reconcile(StoredSchedule stored, ScheduleInput input)
     {
@@ -162,8 +165,12 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
         return input.Now - since >= MaxRolloutDuration ? Write(stored with { Application = NoOwner }) : null;
     }
 
-    /// <summary>Returns the time since which no node has represented the stored rule, or null if this node must not replace the rule yet.</summary>
-    /// <remarks>A wrong suspicion is safe: the compare-and-swap keeps a single rule in effect, and a live declarer restores a retired schedule.</remarks>
+    /// <summary>
+    /// Returns the time since which the stored rule's declarer has been absent or inactive, or null if it is too early to take over.
+    /// </summary>
+    /// <remarks>
+    /// A false positive is safe: the compare-and-swap keeps a single rule in effect, and a live declarer restores a retired schedule.
+    /// </remarks>
     private long? FindTakeoverTime(StoredSchedule stored, ScheduleInput input)
     {
         var observation = Observe(stored.Name);
@@ -240,7 +247,7 @@ internal sealed class ScheduleCore(ulong self, long? startWall = null)
     }
 }
 
-/// <summary>The node's situation when it plans schedule changes.</summary>
+/// <summary>The clocks and membership information from which a node plans schedule changes.</summary>
 /// <param name="Wall">The Unix time in milliseconds according to a quorum's clocks.</param>
 /// <param name="Now">The local monotonic time.</param>
 /// <param name="IsLeader">Whether the node leads the queue's group.</param>

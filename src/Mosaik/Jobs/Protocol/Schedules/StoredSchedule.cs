@@ -35,7 +35,7 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
     public bool IsValid() => Name.Length is > 0 and <= JobLimits.NameLength && Rule.IsValid() && Triggers >= 0 && Job?.IsValid() != false
         && Array.TrueForAll([After, Next, LastRun, RetiredAt], static time => time is >= 0 and <= CronCalendar.Never);
 
-    /// <summary>Returns whether only a library version that records no declarations has registered this schedule.</summary>
+    /// <summary>Returns whether this schedule was registered only by an older library version, which does not record declarations.</summary>
     public bool LacksDeclaration() => Job is null && Application == 0;
 
     public bool IsListed() => RetiredAt == 0 && !LacksDeclaration();
@@ -46,8 +46,8 @@ internal sealed record StoredSchedule(string Name, ScheduleRule Rule)
 
     /// <summary>Returns this schedule with a rule that applies from the given time.</summary>
     /// <remarks>
-    /// If the former rule has missed an occurrence, the new rule applies from that occurrence. A deployment that changes a schedule during
-    /// a downtime therefore loses no occurrence that both rules have, and still runs no job at a time that the new rule lacks.
+    /// If the old rule has missed an occurrence, the new rule applies from that occurrence. Changing a schedule during downtime therefore
+    /// loses no occurrence that both rules share, and never runs a job at a time that the new rule does not match.
     /// </remarks>
     public StoredSchedule Redefine(ScheduleRule rule, CronCalendar calendar, long from)
     {

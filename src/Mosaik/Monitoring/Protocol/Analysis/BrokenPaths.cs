@@ -22,7 +22,6 @@ internal sealed class BrokenPaths
         _broken = [.. Failing.Select(static path => PairOf(path.From, path.To))];
     }
 
-    /// <summary>The failing probes.</summary>
     public IReadOnlyList<PathView> Failing { get; }
 
     public int Count => _broken.Count;

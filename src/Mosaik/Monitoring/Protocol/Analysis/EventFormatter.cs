@@ -16,7 +16,6 @@ internal sealed class EventFormatter(NetworkOverview overview, IReadOnlyList<Eve
     /// </summary>
     private static readonly TimeSpan ElectionWindow = TimeSpan.FromSeconds(45);
 
-    /// <summary>Returns the name of an event's group or stream.</summary>
     public static string SubjectOf(NetworkOverview overview, NodeEvent data) =>
         overview.Groups.FirstOrDefault(group => (UniqueId)group.Id == data.Subject)?.Name
         ?? overview.Streams.FirstOrDefault(stream => (UniqueId)stream.Id == data.Subject)?.Name

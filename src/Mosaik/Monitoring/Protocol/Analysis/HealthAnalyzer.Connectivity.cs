@@ -81,12 +81,12 @@ internal sealed partial class HealthAnalyzer
     private void FindSharedIdentities()
     {
         var current = _overview.Faults.Where(static fault => fault.Data.IsIdentityFault)
-            .Select(static fault => (fault.Node, At: fault.Data.Target, fault.Since, IsLater: (bool?)(fault.Data.Kind == ContactFaultKind.IdentityTaken)));
+            .Select(static fault => (fault.Node, Address: fault.Data.Target, fault.Since, IsLater: (bool?)(fault.Data.Kind == ContactFaultKind.IdentityTaken)));
         var fromEvents =
             from item in _overview.Events.Where(static item => item.Data.Kind is NodeEventKind.IdentityShared or NodeEventKind.IdentityFree).DistinctBy(static item => item.Data.Peer)
             let node = item.Data.Peer.GetValueOrDefault()
             where item.Data.Kind == NodeEventKind.IdentityShared && HasRunSince(node, item) && _nodes[node].Configuration is null
-            select (Node: node, At: item.Data.Text, Since: item.At, IsLater: (bool?)null);
+            select (Node: node, Address: item.Data.Text, Since: item.At, IsLater: (bool?)null);
         foreach (var (node, at, since, isLater) in current.Concat(fromEvents).DistinctBy(static shared => shared.Node).ToList())
         {
             var (name, later) = (_overview.NameOf(node), isLater switch { true => _overview.NameOf(node), false => $"the process at {at}", null => "the process that started later" });

@@ -51,8 +51,8 @@ internal sealed partial class HealthAnalyzer
     }
 
     /// <summary>
-    /// Finds the conflicts among definitions that share a name. Each definition is compared with the established definition, whose group is
-    /// the most likely to hold the data.
+    /// Finds the conflicts among definitions that share a name. Each definition is compared with the baseline, which is the definition
+    /// whose group is the most likely to hold the data.
     /// </summary>
     private static IEnumerable<Conflict> ConflictsOf(List<Definition> definitions)
     {
@@ -123,14 +123,14 @@ internal sealed partial class HealthAnalyzer
             where @group.Voters.Count > 0 && voters.DistinctBy(static member => member.ConfiguredVoters).Skip(1).Any()
             let counts = voters.GroupBy(static member => member.ConfiguredVoters.GetValueOrDefault(), static member => member.Node).OrderBy(static count => count.Key).ToList()
             let outlier = counts.Where(count => count.Key != @group.Size).SelectMany(static count => count).Order().ToList()
-            group (Group: @group, Outliers: outlier) by (Why: string.Join("; ", counts.Select(count => $"Replicas={count.Key} on {NamesOf(count)}")), @group.Size);
+            group (Group: @group, Outliers: outlier) by (Settings: string.Join("; ", counts.Select(count => $"Replicas={count.Key} on {NamesOf(count)}")), VoterCount: @group.Size);
         foreach (var similar in mismatches.ToList())
         {
-            var (groups, outlier, size) = (similar.Select(static mismatch => mismatch.Group).ToList(), similar.First().Outliers, similar.Key.Size);
+            var (groups, outlier, size) = (similar.Select(static mismatch => mismatch.Group).ToList(), similar.First().Outliers, similar.Key.VoterCount);
             _problems.Add(new Problem(
                 Level.Degraded,
                 $"{NamesOf(outlier)} {Phrases.Plural(outlier.Count, "has", "have")} a different Replicas setting.",
-                $"The members are configured with {similar.Key.Why}.",
+                $"The members are configured with {similar.Key.Settings}.",
                 SentenceAbout(groups, $"keeps its data and {Phrases.Count(size, "voter")} until the replicas agree.", $"keep their data and {Phrases.Count(size, "voter")} until the replicas agree."),
                 $"If a rolling change of Mosaik:Replicas is in progress, let it finish. Otherwise set Mosaik:Replicas={size} on {NamesOf(outlier)}, then restart {Phrases.Plural(outlier.Count, "it", "them")}.")
             { Nodes = outlier });

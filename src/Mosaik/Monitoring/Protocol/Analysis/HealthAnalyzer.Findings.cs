@@ -7,7 +7,7 @@ namespace Mosaik.Monitoring.Protocol.Analysis;
 // Rules that merge the findings of the nodes' modules into the assessment.
 internal sealed partial class HealthAnalyzer
 {
-    /// <summary>Whether a finding describes an outcome that every failure of its group also causes.</summary>
+    /// <summary>Whether a finding is a symptom that any outage of its group also produces.</summary>
     private static bool IsSymptom(Finding finding) => finding.Code is "commit-stalled" or "jobs-stalled" or "jobs-hung";
 
     private static bool IsRootCause(Finding finding) => finding.Level == FindingLevel.Unhealthy && !IsSymptom(finding);
@@ -34,8 +34,8 @@ internal sealed partial class HealthAnalyzer
     }
 
     /// <summary>
-    /// Whether a migration has stopped on every member of a group. These members are unready and halt the rollout, so more members will not
-    /// arrive.
+    /// Whether a migration has stopped on every member of a group. Such members are not ready, which halts the rollout, so no more members
+    /// will start.
     /// </summary>
     private bool IsHaltedByMigration(GroupView group) =>
         group.Members.All(member => _nodes.GetValueOrDefault(member.Node)?.Findings.Any(static finding => finding.Code == "migration-stopped") == true);

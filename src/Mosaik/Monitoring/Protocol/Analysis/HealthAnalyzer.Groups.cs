@@ -262,7 +262,7 @@ internal sealed partial class HealthAnalyzer
 
     private void FindFlappingLeaders()
     {
-        // A leader that shuts down hands over its role, which a rolling update can cause once per replica.
+        // Exclude leadership transfers at shutdown, which a rolling update can cause once per replica.
         var departures = RecentEvents(NodeEventKind.Left, LeaderWindow + HandoverTime).ToLookup(static item => item.Data.Peer, static item => item.At);
         var changes = RecentEvents(NodeEventKind.NewLeader, LeaderWindow)
             .Where(item => item.Data.OtherPeer is { } previous && !departures[previous].Any(at => (at - item.At).Duration() < HandoverTime))

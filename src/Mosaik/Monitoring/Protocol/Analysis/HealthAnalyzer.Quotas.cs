@@ -20,7 +20,8 @@ internal sealed partial class HealthAnalyzer
         var (worst, (usage, fix)) = full.MaxBy(static node => node.Quota.Usage.Percent);
         var groups = _overview.Groups.Where(group => IsMember(group, worst)).ToList();
 
-        // A current release also omits its quotas if it does not measure its process, but then it reports no working set either.
+        // A node without quotas runs an older release only if it reports a working set. A node that does not measure its process omits
+        // both.
         var older = _overview.Nodes.Where(node => node is { Quotas: null, Memory: not null } && IsUp(node.Id) && groups.Exists(group => IsMember(group, node.Id))).ToList();
         _problems.Add(new Problem(
             Level.Degraded,

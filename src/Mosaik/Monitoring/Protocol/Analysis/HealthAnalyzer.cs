@@ -98,7 +98,7 @@ internal sealed partial class HealthAnalyzer
             : SentenceAbout(similar, $"still accepts writes with {voters}; the quorum is {worst.Quorum}.", $"still accept writes with {voters}; the quorum is {worst.Quorum}.");
     }
 
-    /// <summary>Runs a rule, and assigns <paramref name="code"/> to those of its problems that have no more specific code.</summary>
+    /// <summary>Runs a rule, and assigns <paramref name="code"/> to each problem that it adds without a code.</summary>
     private void Run(string code, Action rule)
     {
         var first = _problems.Count;
@@ -112,13 +112,15 @@ internal sealed partial class HealthAnalyzer
 
     private string NamesOf(IEnumerable<PeerId> nodes) => Phrases.List(nodes.Select(_overview.NameOf));
 
-    /// <summary>Returns the groups whose missing voters could be explained by the absence of <paramref name="nodes"/> nodes.</summary>
+    /// <summary>
+    /// Returns the groups that are missing at least one and at most <paramref name="nodes"/> voters, for no other known reason.
+    /// </summary>
     private List<GroupView> GroupsMissingAtMost(int nodes) =>
         [.. UnexplainedGroups.Where(group => MissingVoterCount(group) is > 0 and var missing && missing <= nodes && !HasUnexplainedOutage(group))];
 
     private bool HasUnexplainedOutage(GroupView group) => group.Voters.Any(voter => IsUnresponsive(voter) && !_explainedNodes.Contains(voter));
 
-    /// <summary>Adds a root cause, and extends its impact text with the consequences for the <paramref name="affected"/> groups.</summary>
+    /// <summary>Adds a root cause, and extends its impact text with the consequences for the affected groups.</summary>
     private void AddCause(Problem cause, List<GroupView> affected)
     {
         var (waiting, degraded) = (affected.FindAll(static group => group.AwaitsBootstrap is not null), affected.FindAll(IsDegraded));
@@ -141,7 +143,7 @@ internal sealed partial class HealthAnalyzer
 
     private bool IsUp(PeerId node) => _nodes.GetValueOrDefault(node)?.State == NodeState.Up;
 
-    /// <summary>Returns a tag that all <paramref name="inside"/> nodes have and no <paramref name="outside"/> node has, or null.</summary>
+    /// <summary>Returns a tag that all <paramref name="inside"/> have and none of the <paramref name="outside"/> has, or null.</summary>
     private string? DistinguishingTag(List<PeerId> inside, IEnumerable<PeerId> outside) => _nodes[inside[0]].Tags
         .Where(tag => inside.All(node => _nodes[node].Tags.Contains(tag)) && !outside.Any(node => _nodes[node].Tags.Contains(tag)))
         .Select(static tag => tag.Name).FirstOrDefault();

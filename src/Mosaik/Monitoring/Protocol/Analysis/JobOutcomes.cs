@@ -19,9 +19,9 @@ internal static class JobOutcomes
         $"{Phrases.Count(group.Waiting, "job")} {Phrases.Plural(group.Waiting, "is", "are")} waiting, the oldest for {Phrases.Rounded(group.OldestAge.TotalSeconds)} s.";
 
     /// <summary>Returns the findings of one consumer group.</summary>
-    /// <param name="queue">The name of the work queue that other nodes may see.</param>
+    /// <param name="queue">The queue name to show in findings, which other nodes can read.</param>
     /// <param name="group">The statistics of the consumer group.</param>
-    /// <param name="hungAfter">How long a job may run, or null for no limit. A sixth of this time applies while the backlog stands still.</param>
+    /// <param name="hungAfter">How long a job may run, or null for no limit. A sixth of this time applies while the backlog is stalled.</param>
     public static IEnumerable<Finding> Evaluate(string queue, ConsumerGroupStatistics group, TimeSpan? hungAfter)
     {
         var subject = Describe(queue, group);

@@ -42,7 +42,6 @@ internal static class Phrases
 
     public static string Rounded(double number) => Round(number).ToString("#,0.#", CultureInfo.InvariantCulture);
 
-    /// <summary>Joins the non-empty sentences with spaces.</summary>
     public static string Join(params string[] sentences) => string.Join(' ', sentences.Where(static sentence => sentence.Length > 0));
 
     /// <summary>

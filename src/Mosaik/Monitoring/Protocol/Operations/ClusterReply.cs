@@ -66,9 +66,7 @@ internal abstract record ClusterReply
         return reader.Require(bytes.IsEmpty || history is not null) ? history : null;
     }
 
-    /// <summary>
-    /// The last message of every response. <c>Refusal</c> is the reason why the node rejected the request, or null on success.
-    /// </summary>
+    /// <summary>The last message of every response. It contains the reason why the node rejected the request, or null on success.</summary>
     internal sealed record End(string? Refusal) : ClusterReply
     {
         protected override void Write(ref PostcardWriter writer)
@@ -119,8 +117,8 @@ internal abstract record ClusterReply
     }
 
     /// <summary>
-    /// What a restore would do. <c>Time</c> is the restore point in Unix milliseconds, or 0 if the group would become empty. If
-    /// <c>Exclusion</c> is set, it says why the group keeps its state.
+    /// The result of planning a restore. <c>Time</c> is the restore point in Unix milliseconds, or 0 if the group would become empty. An
+    /// exclusion reason means that the restore skips the group.
     /// </summary>
     internal sealed record RestorePlan(long Time, string? Exclusion) : ClusterReply
     {

@@ -33,7 +33,6 @@ internal sealed record MemberReport(PeerId Node, GroupId Group, MemberReportFlag
     /// <summary>The number of additional voters that this member must reach to have a quorum.</summary>
     public int QuorumShortfall { get; init; }
 
-    /// <summary>The voters that this member is not connected to.</summary>
     public IReadOnlyList<GroupMember> DisconnectedVoters { get; init; } = [];
 
     public UniqueId HistoryId => History?.Id ?? GroupHistory.NoId;

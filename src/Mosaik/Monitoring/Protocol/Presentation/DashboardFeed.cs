@@ -126,7 +126,10 @@ internal sealed class DashboardFeed(IReadOnlyList<(string Key, double?[] Values)
         return tree;
     }
 
-    /// <summary>Builds the whole document, in which nodes are keyed by <see cref="NodeView.Number"/>.</summary>
+    /// <summary>
+    /// Builds the whole document, in which nodes are keyed by <see cref="NodeView.Number"/>. The dashboard's scripts depend on the field
+    /// names.
+    /// </summary>
     private JsonTree DocumentOf(NetworkOverview overview)
     {
         var (health, keys) = (overview.Health, overview.Nodes.ToDictionary(static node => node.Id, static node => Key(node.Number)));

@@ -54,7 +54,6 @@ internal static class OverviewJson
     public static string NameOf(GroupView group, NetworkOverview overview) =>
         group.Store is { } store && overview.GivenNames.TryGetValue(store, out var name) ? $"{name}: {group.Type}" : group.Type;
 
-    /// <summary>Lists the memory and disk quotas of all nodes that have them.</summary>
     public static IEnumerable<(string Node, string Resource, Usage Usage)> QuotasOf(NetworkOverview overview) => overview.Nodes
         .SelectMany(static node => node.Quotas is { } quotas ? new[] { (node.Name, "memory", Usage: quotas.Memory), (node.Name, "disk", Usage: quotas.Disk) } : [])
         .Where(static quota => quota.Usage.HasLimit);
@@ -75,7 +74,6 @@ internal static class OverviewJson
         _ => "unknown",
     };
 
-    /// <summary>Returns "direct" or "relayed", or null if the path is unknown.</summary>
     public static string? NameOf(TransportAddress? path) => path switch
     {
         null => null,

@@ -36,7 +36,7 @@ internal static class ConfigurationViewBuilder
     public static List<IReadOnlyList<PeerId>> Clusters(List<ObservedNode> nodes, IReadOnlyList<RemoteCatalog> catalogs, TimeSpan now)
     {
         var running = nodes.Where(static node => node.View.State != NodeState.Unresponsive).ToDictionary(static node => node.Id, static node => node.View.Uptime);
-        var clusters = new List<(HashSet<PeerId> Nodes, bool HadTime)>();
+        var clusters = new List<(HashSet<PeerId> Nodes, bool IsPastGracePeriod)>();
         foreach (var catalog in catalogs.Where(catalog => running.ContainsKey(catalog.Owner)))
         {
             var members = catalog.Listed.Append(catalog.Owner).Where(running.ContainsKey).ToHashSet();
@@ -45,13 +45,13 @@ internal static class ConfigurationViewBuilder
             {
                 clusters.Remove(overlapping);
                 members.UnionWith(overlapping.Nodes);
-                hadTime |= overlapping.HadTime;
+                hadTime |= overlapping.IsPastGracePeriod;
             }
 
             clusters.Add((members, hadTime));
         }
 
-        clusters.RemoveAll(static cluster => !cluster.HadTime);
+        clusters.RemoveAll(static cluster => !cluster.IsPastGracePeriod);
         return clusters.Count < 2 ? [] : [.. clusters.Select(static cluster => cluster.Nodes.Order().ToList()).OrderByDescending(static cluster => cluster.Count).ThenBy(static cluster => cluster[0])];
     }
 }

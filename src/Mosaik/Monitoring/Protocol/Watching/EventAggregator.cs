@@ -39,7 +39,6 @@ internal sealed class EventAggregator(PeerId self)
 
     public bool Mentions(PeerId peer) => _entries.Exists(entry => entry.Data.Peer == peer || entry.Data.OtherPeer == peer || entry.Reporters.Contains(peer));
 
-    /// <summary>Returns the time of the last event of this kind about a peer.</summary>
     public TimeSpan? LastOf(NodeEventKind kind, PeerId peer) => _entries.FindLast(entry => entry.Data.Kind == kind && entry.Data.Peer == peer)?.At;
 
     /// <summary>

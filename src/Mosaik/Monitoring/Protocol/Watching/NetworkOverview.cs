@@ -14,7 +14,6 @@ namespace Mosaik.Monitoring.Protocol.Watching;
 /// </summary>
 internal sealed record NetworkOverview(NetworkId Network, DateTimeOffset At)
 {
-    /// <summary>The name of the watcher's node.</summary>
     public string WatcherName { get; init; } = "";
 
     public IReadOnlyList<NodeView> Nodes { get; init; } = [];
@@ -188,7 +187,6 @@ internal sealed record StreamView(StreamId Id, string Name)
     /// <summary>The rate of payload bytes sent.</summary>
     public double? Bytes { get; init; }
 
-    /// <summary>The total number of messages that consumers have missed.</summary>
     public long Missed { get; init; }
 }
 
@@ -248,7 +246,6 @@ internal sealed record GroupView(GroupId Id, string Name)
     /// <summary>The number of voters that a write needs.</summary>
     public int Quorum { get; init; }
 
-    /// <summary>The number of voters that have restarted without their state.</summary>
     public int VotersWithoutState { get; init; }
 
     /// <summary>A member's explanation of the missing quorum. Null if there is a quorum or no member reports this.</summary>

@@ -17,7 +17,6 @@ internal sealed class NodeSamples
     /// <summary>The latest sample, or null if the node has sent no report.</summary>
     public Sample? Newest => _samples is [.., var last] ? last : null;
 
-    /// <summary>The sequence number of the last event that the node has reported.</summary>
     public ulong LastEvent { get; private set; }
 
     public void Add(NodeFigures report, TimeSpan at)

@@ -62,8 +62,8 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     /// <param name="events">The events that the nodes have reported.</param>
     public List<ObservedNode> Nodes(List<ObservedNode> listed, IReadOnlyDictionary<PeerId, string> names, EventAggregator events)
     {
-        var reachedByOthers = ReportedProbes(listed).Where(static reported => reported.Contact.State is PeerProbeState.Direct or PeerProbeState.Relayed)
-            .ToLookup(static reported => reported.Contact.Peer, static reported => reported.At);
+        var reachedByOthers = ReportedProbes(listed).Where(static reported => reported.Probe.State is PeerProbeState.Direct or PeerProbeState.Relayed)
+            .ToLookup(static reported => reported.Probe.Peer, static reported => reported.At);
         var nodes = listed.ConvertAll(node => node.View.State == NodeState.Unresponsive && reachedByOthers[node.Id].Any(at => at > node.PeerObservation.Reachability?.PendingSince + Margin)
             ? node with { View = node.View with { State = NodeState.UnreachableFromWatcher } }
             : node);
@@ -103,7 +103,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         return
         [
             .. from reported in ReportedProbes(nodes)
-               let contact = reported.Contact
+               let contact = reported.Probe
                let to = byId.GetValueOrDefault(contact.Peer)
                where to is not null && to.Id != reported.From && contact.State != PeerProbeState.Pending
                where contact.State == PeerProbeState.Unresponsive
@@ -117,7 +117,7 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
     /// Returns the probe results that the responsive nodes have reported. <c>At</c> is the time of each result, expressed as the watcher's
     /// uptime.
     /// </summary>
-    private static IEnumerable<(PeerId From, PeerProbeResult Contact, TimeSpan At)> ReportedProbes(List<ObservedNode> nodes) =>
+    private static IEnumerable<(PeerId From, PeerProbeResult Probe, TimeSpan At)> ReportedProbes(List<ObservedNode> nodes) =>
         from node in nodes
         let sample = node.Current
         where sample is not null
@@ -125,9 +125,9 @@ internal sealed class NodeViewBuilder(DateTimeOffset epoch, TimeSpan now, IReadO
         select (node.Id, contact, sample.At - contact.Age);
 
     /// <summary>
-    /// Whether <paramref name="node"/> appears to be the crashed node <paramref name="crashed"/>, restarted with a new identity. The new node
-    /// must have started after the crashed node was last seen, and must have the same tags, groups, streams and name. If the crashed node's
-    /// name is unknown, the two nodes must share at least one tag, group, stream or address.
+    /// Whether <paramref name="node"/> appears to be <paramref name="crashed"/>, restarted with a new identity. The new node must have
+    /// started after the crashed node was last seen, and must have the same tags, groups, streams and name. If the crashed node's name is
+    /// unknown, the two nodes must share at least one tag, group, stream or address.
     /// </summary>
     private bool Replaces(ObservedNode node, ObservedNode crashed, IReadOnlyDictionary<PeerId, string> names)
     {

@@ -18,7 +18,6 @@ internal sealed record PollReachability(TimeSpan Timeout)
     /// <summary>The time of the oldest unanswered request, or null if there is none.</summary>
     public TimeSpan? PendingSince { get; private init; }
 
-    /// <summary>The time of the last response.</summary>
     public TimeSpan? RespondedAt { get; private init; }
 
     /// <summary>Whether the last response showed that the node does not share its status.</summary>

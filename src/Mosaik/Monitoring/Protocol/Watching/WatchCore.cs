@@ -39,7 +39,6 @@ internal sealed class WatchCore(NetworkId network, PeerId self, string selfName,
 
     public TimeSeriesHistory History { get; } = new();
 
-    /// <summary>Returns the sequence number of the last event that a node has reported.</summary>
     public ulong LastEventOf(PeerId peer) => _samples.GetValueOrDefault(peer)?.LastEvent ?? 0;
 
     /// <summary>Records a status report of a peer or of the local node.</summary>
