@@ -49,10 +49,7 @@ public static class MosaikRateLimitExtensions
         return mosaik;
     }
 
-    /// <summary>
-    /// Sets the <c>Retry-After</c> header before the application's <c>OnRejected</c> callback runs, because the callback may change the
-    /// header or start the response.
-    /// </summary>
+    /// <summary>Sets the header before the application's callback runs, which may change the header or start the response.</summary>
     private static void AddRetryAfter(RateLimiterOptions options)
     {
         var original = options.OnRejected;

@@ -74,10 +74,6 @@ public sealed partial class MosaikRateLimits
         new Limit(LimitKind.Window, Positive(options.PermitLimit), Period(options.Window), Math.Min(Positive(options.SegmentsPerWindow), Limit.MaxSegments)),
         Queue(options.QueueLimit, options.QueueProcessingOrder));
 
-    /// <param name="key">The partition.</param>
-    /// <param name="rule">The limit.</param>
-    /// <param name="name">The name of the limit.</param>
-    /// <param name="factory">The options factory, if the limiter belongs to a policy.</param>
     internal RateLimiter Create(string key, (Limit Limit, int Queue) rule, string name, Delegate? factory = null)
     {
         ArgumentNullException.ThrowIfNull(key);

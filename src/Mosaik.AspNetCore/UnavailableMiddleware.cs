@@ -40,10 +40,7 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
         }
     }
 
-    /// <summary>
-    /// Whether the error warrants a 503. This includes groups and collections that have stopped on this node, because other replicas still
-    /// serve them.
-    /// </summary>
+    /// <summary>Includes groups and collections that have stopped on this node, because other replicas still serve them.</summary>
     private static bool IsUnavailability(MosaikException error) =>
         error is { IsTransient: true } or GroupTerminatedException or GroupDivergedException or CollectionClosedException or NetworkClosedException
             or GroupOfflineException { Reason: OfflineReason.Diverged };
@@ -56,7 +53,6 @@ internal sealed partial class UnavailableMiddleware(RequestDelegate next, ILogge
     private static bool IsIdempotent(string method) =>
         HttpMethods.IsGet(method) || HttpMethods.IsHead(method) || HttpMethods.IsPut(method) || HttpMethods.IsDelete(method) || HttpMethods.IsOptions(method);
 
-    /// <summary>Writes the problem details, using the application's <see cref="IProblemDetailsService"/> if it has one.</summary>
     private static async Task WriteProblemAsync(HttpContext context, bool isSafe)
     {
         var detail = isSafe

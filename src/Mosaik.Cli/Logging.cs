@@ -6,7 +6,6 @@ namespace Mosaik.Cli;
 /// <summary>Configures logging to stderr. The level comes from <c>MOSAIK_LOG</c> or <c>-v</c>.</summary>
 internal static class Logging
 {
-    /// <summary>The name of the environment variable.</summary>
     public const string Variable = "MOSAIK_LOG";
 
     /// <summary>

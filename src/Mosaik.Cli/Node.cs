@@ -7,10 +7,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>
-/// The local node that a CLI command uses. It is configured from the command's options, and shuts down gracefully when the command
-/// finishes.
-/// </summary>
+/// <summary>The local node of a CLI command. It shuts down gracefully when the command finishes.</summary>
 internal sealed class Node
 {
     private const string DataProperty = "NetworkOptions.DataDirectory";

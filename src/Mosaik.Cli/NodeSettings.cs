@@ -19,7 +19,6 @@ internal sealed record NodeSettings
     /// <summary>The node identity key as text. Null generates a key.</summary>
     public string? Secret { get; init; }
 
-    /// <summary>The network key, or null.</summary>
     public string? Key { get; init; }
 
     /// <summary>The previous network key during a key rotation.</summary>
@@ -28,7 +27,6 @@ internal sealed record NodeSettings
     /// <summary>The directory for the node's identity and collections. Null disables persistence.</summary>
     public string? DataDirectory { get; init; }
 
-    /// <summary>Addresses to bind.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [];
 
     /// <summary>The seed nodes (<c>ID@HOST:PORT</c>). The node contacts them at startup, and again after losing contact.</summary>
@@ -56,7 +54,6 @@ internal sealed record NodeSettings
 
     public DiscoveryOptions Discovery { get; init; } = new();
 
-    /// <summary>The minimum level that is logged to stderr.</summary>
     public LogLevel LogLevel { get; init; } = LogLevel.Warning;
 
     /// <summary>The log categories that are limited to warnings and errors.</summary>
@@ -104,10 +101,8 @@ internal sealed record NodeSettings
         return settings with { Discovery = settings.Discovery with { IsObserver = canDiscover } };
     }
 
-    /// <summary>Returns a copy of the settings that enables round-trip time measurement for all peers.</summary>
     public NodeSettings WithRttProbes() => this with { Discovery = Discovery with { RttProbe = RttProbe.Always } };
 
-    /// <summary>Reads the discovery intervals from the command line.</summary>
     public static DiscoveryOptions DiscoveryOf(ParseResult parsed)
     {
         var options = new DiscoveryOptions();

@@ -3,9 +3,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli;
 
-/// <summary>
-/// Detects the peer changes that are worth printing: a changed peer entry, a restart or a changed path. Keep-alive updates are ignored.
-/// </summary>
+/// <summary>Detects the changes that are worth printing: a new peer entry, a restart or a new path, but no keep-alive.</summary>
 internal sealed class PeerChanges
 {
     private readonly Dictionary<PeerId, (PeerEntry Entry, string? Path)> _shown = [];

@@ -21,7 +21,6 @@ internal sealed class PeerTable(LocalNode local, NetworkOverview overview)
 
     public static string JsonOfRemoved(PeerId id) => JsonLine.Of(("event", "removed"), ("id", id));
 
-    /// <summary>Formats a table with one row per peer.</summary>
     public string Format(IEnumerable<PeerInfo> peers)
     {
         var table = new TextTable(("ID", 0), ("NAME", 0), ("TAGS", 0), ("STREAMS", 0), ("GROUPS", 0), ("RTT", 0), ("AGE", 0), ("ADDRESS", 0), ("PATH", 0));

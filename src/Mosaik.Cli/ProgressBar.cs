@@ -12,7 +12,6 @@ internal sealed class ProgressBar(TextWriter errors, int total) : IDisposable
     private int _percent = -1;
     private int _drawnLength;
 
-    /// <summary>Whether the bar is drawn.</summary>
     public bool IsVisible { get; init; } = !Console.IsErrorRedirected && Environment.GetEnvironmentVariable("TERM") != "dumb";
 
     /// <summary>Redraws the bar if the percentage has changed.</summary>

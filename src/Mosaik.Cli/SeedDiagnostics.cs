@@ -14,16 +14,10 @@ namespace Mosaik.Cli;
 /// </summary>
 internal static class SeedDiagnostics
 {
-    /// <summary>
-    /// The time limit for one probe. It is short because the command has already timed out, and the probe only needs to catch immediate
-    /// errors such as a wrong network key.
-    /// </summary>
+    /// <summary>Short, because the command has already timed out. It only has to catch immediate errors, such as a wrong key.</summary>
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>
-    /// Creates the error for a command that found no peer. The message contains the probe result for each <c>--peer</c>. If no seed node
-    /// was specified, the message explains how to add one.
-    /// </summary>
+    /// <summary>The message has the probe result for each <c>--peer</c>, or explains how to add a seed node.</summary>
     public static async Task<ToolException> NoPeersErrorAsync(Node node, TimeSpan wait, CancellationToken cancellation)
     {
         var settings = node.Settings;
@@ -43,9 +37,9 @@ internal static class SeedDiagnostics
             var addresses = await Dns.GetHostAddressesAsync(host.Host, cancellation).WaitAsync(ProbeTimeout, cancellation);
             var reasons = await Task.WhenAll(addresses.Take(DnsPeerSearch.MaxProbes).Select(async address =>
             {
-                var at = new IPEndPoint(address, host.Port);
-                var (id, problem) = await DnsPeerSearch.IdentifyAsync(network.Local, at, ProbeTimeout, cancellation);
-                return id is null ? problem : await ProbePeerAsync(network, $"{id}@{at}", cancellation);
+                var endPoint = new IPEndPoint(address, host.Port);
+                var (id, problem) = await DnsPeerSearch.IdentifyAsync(network.Local, endPoint, ProbeTimeout, cancellation);
+                return id is null ? problem : await ProbePeerAsync(network, $"{id}@{endPoint}", cancellation);
             }));
             return $"{peer}: {string.Join(", ", reasons)}";
         }

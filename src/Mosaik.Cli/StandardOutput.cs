@@ -35,7 +35,6 @@ internal static class StandardOutput
             Console.SetOut(new StreamWriter(Open(), new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true, NewLine = "\n" });
     }
 
-    /// <summary>Whether a write failed because the pipe or terminal was closed.</summary>
     public static bool HasNoReader(Exception error) => error is IOException failure && SystemConsole.Current.HasNoReader(failure);
 
     /// <summary>

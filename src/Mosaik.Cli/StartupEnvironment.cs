@@ -11,7 +11,6 @@ internal static class StartupEnvironment
 {
     private const int CloseOnExec = 0x80000;
 
-    /// <summary>Returns the <c>MOSAIK_*</c> environment variables.</summary>
     public static Dictionary<string, string> Variables() => Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
         .Select(static v => (Name: (string)v.Key, Value: v.Value as string ?? ""))
         .Where(static v => v.Name.StartsWith("MOSAIK_", StringComparison.Ordinal))
@@ -36,9 +35,7 @@ internal static class StartupEnvironment
         }
     }
 
-    /// <summary>
-    /// Returns the index of the first argument that was not valid UTF-8, or null. The runtime has replaced the invalid bytes with U+FFFD.
-    /// </summary>
+    /// <summary>Returns the index of the first argument that was not valid UTF-8 (now U+FFFD), or null.</summary>
     public static int? FirstInvalidArgument(string[] args)
     {
         const string path = "/proc/self/cmdline";

@@ -1,8 +1,6 @@
 namespace Mosaik.Postcard;
 
-/// <summary>
-/// An output that has a size limit. Knowing the limit lets the encoder fail before it allocates memory for an oversized value.
-/// </summary>
+/// <summary>An output with a size limit, which lets the encoder fail before it allocates memory for an oversized value.</summary>
 internal interface ILimitedOutput
 {
     /// <summary>

@@ -36,6 +36,5 @@ public abstract class PostcardConverter
 
     internal abstract bool TryReadBoxed(ref PostcardReader reader, out object? value);
 
-    /// <summary>Moves a reader past one value.</summary>
     internal abstract bool TrySkip(ref PostcardReader reader);
 }

@@ -33,9 +33,7 @@ public ref partial struct PostcardWriter
     /// <summary>The number of bytes written so far.</summary>
     public readonly int Position => _position;
 
-    /// <summary>
-    /// Whether encoding errors record the path to the offending member. Enabled only when a failed write is repeated for diagnostics.
-    /// </summary>
+    /// <summary>Whether errors record the member path. Enabled only when a failed write is repeated for diagnostics.</summary>
     internal bool TracksErrorPath { get; init; }
 
     /// <summary>The destination. If it is an <see cref="ILimitedOutput"/>, its limit is checked whenever the buffer grows.</summary>
@@ -241,7 +239,6 @@ public ref partial struct PostcardWriter
         _position += PutVarint(ref Unsafe.Add(ref MemoryMarshal.GetReference(_buffer), _position), value);
     }
 
-    /// <summary>The maximum length of a 64-bit varint.</summary>
     internal const int MaxVarint = 10;
 
     /// <summary>Writes a varint and returns its length. The destination must have at least <see cref="MaxVarint"/> bytes.</summary>

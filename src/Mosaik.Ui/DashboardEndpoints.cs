@@ -28,7 +28,6 @@ internal sealed class DashboardEndpoints(string? key)
         return request.WritePageAsync("overview");
     }
 
-    /// <summary>Wraps a handler with the access check.</summary>
     public RequestDelegate Guard(Func<DashboardRequest, Task> handler) => DashboardRequest.Handle(key, async request =>
     {
         if (await _guard.CheckAsync(request.Context).ConfigureAwait(false) is { } refusal)

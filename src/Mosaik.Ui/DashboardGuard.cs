@@ -22,7 +22,7 @@ internal sealed partial class DashboardGuard
 
     public static bool IsLocalDevelopment(HttpContext context) => context.RequestServices.GetService<IHostEnvironment>()?.IsDevelopment() == true && IsLocal(context);
 
-    /// <summary>Refuses a request for application data unless the route has an authorization rule or the request comes from a local developer.</summary>
+    /// <summary>Rejects a request for application data, unless the route requires authorization or a local developer sent it.</summary>
     public static void RequireDataAccess(HttpContext context, string method)
     {
         var metadata = context.GetEndpoint()?.Metadata;

@@ -7,7 +7,9 @@ using Mosaik.Monitoring.Protocol.Presentation;
 
 namespace Mosaik.Ui;
 
-/// <summary>Serves jobs and schedules to the dashboard. All reads are local, so they need no quorum and activate no feature level.</summary>
+/// <summary>
+/// Serves jobs and schedules to the dashboard. Reads are local, so they need no quorum and never raise a queue's feature level.
+/// </summary>
 internal static class JobsEndpoint
 {
     private const int PageRows = 50, PreviewLength = 300, MaxPreviewBytes = 64 * 1024, MaxTokenLength = 4096;

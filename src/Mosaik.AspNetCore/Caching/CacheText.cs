@@ -22,10 +22,7 @@ internal static class CacheText
         return true;
     }
 
-    /// <summary>
-    /// Returns the string itself if it is well-formed and at most <paramref name="maxBytes"/> long in UTF-8, and otherwise a short digest
-    /// of it.
-    /// </summary>
+    /// <summary>Returns the string if it is well-formed and fits in <paramref name="maxBytes"/> of UTF-8, or else its digest.</summary>
     public static string Bounded(string text, int maxBytes) =>
         text.Length <= maxBytes && IsWellFormed(text) && (text.Length <= maxBytes / 3 || Encoding.UTF8.GetByteCount(text) <= maxBytes)
             ? text

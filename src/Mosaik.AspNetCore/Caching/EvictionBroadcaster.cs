@@ -53,7 +53,6 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         _broadcast = provider.RequireNode(method).Streams.Broadcast<string>(channel, new BroadcastOptions { Format = DatumFormat.Postcard });
     }
 
-    /// <summary>Tracks the evictions of all servers.</summary>
     public EvictionTracker Tracker { get; } = new();
 
     /// <summary>Returns an entry's tags followed by its shard tag. The array may be shared and must not be modified.</summary>
@@ -74,9 +73,7 @@ internal sealed partial class EvictionBroadcaster : IAsyncDisposable
         _loops = Task.WhenAll(TaskScheduler.Default.StartApplicationCode(ListenAsync), TaskScheduler.Default.StartApplicationCode(EvictShardsAsync));
     }
 
-    /// <summary>
-    /// Evicts a tag locally and notifies the other servers, even after a failure, because the eviction may be partially applied.
-    /// </summary>
+    /// <summary>Evicts a tag locally and notifies the other servers, even after a failure, which may be partial.</summary>
     public async ValueTask EvictAsync(string tag, Func<ValueTask> evict)
     {
         Tracker.Record(tag);

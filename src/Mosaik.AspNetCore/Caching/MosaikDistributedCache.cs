@@ -85,9 +85,7 @@ internal sealed class MosaikDistributedCache(NetworkCollections collections, str
     private Task WriteAsync(string key, Func<Cache<string, byte[]>, string, ValueTask> write) =>
         IsTagRecord(key) ? Task.WhenAll(write(_cache, key).AsTask(), write(_tags.Value, key).AsTask()) : write(_cache, key).AsTask();
 
-    /// <summary>
-    /// Returns the key, or its digest if the Mosaik cache would reject the key. <see cref="IDistributedCache"/> must accept any string.
-    /// </summary>
+    /// <summary>Replaces a key that the Mosaik cache would reject with its digest, because callers may use any string.</summary>
     private static string KeyOf(string key)
     {
         const int MaxKeyBytes = (16 * 1024) - 2; // an encoded key starts with its length

@@ -46,16 +46,13 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
     /// <summary>A token that is cancelled when the keys next change.</summary>
     public CancellationToken Changed => Volatile.Read(ref _changed).Token;
 
-    /// <summary>
-    /// A value that changes whenever the keys change. It includes the map's revision, because the token is replaced later, on the thread
-    /// pool.
-    /// </summary>
+    /// <summary>Changes with the keys. Includes the map's revision, because the token is replaced later, on the thread pool.</summary>
     public (CancellationToken, Revision) Version => (Changed, _map?.Revision ?? default);
 
     /// <summary>The application's previously configured repository that this repository overrides, if any.</summary>
     public IXmlRepository? Replaced { get; set; }
 
-    /// <summary>The map, opened lazily because opening reads the Data Protection options, which in turn refer to this repository.</summary>
+    /// <summary>Opened lazily, because opening reads the Data Protection options, which refer to this repository.</summary>
     private Map<string, string> Map
     {
         get
@@ -65,9 +62,7 @@ internal sealed partial class KeyRepository(IServiceProvider provider, string na
         }
     }
 
-    /// <summary>
-    /// Whether the map has entries. The revision is checked first, because reading a map that has no state yet logs a warning.
-    /// </summary>
+    /// <summary>Checks the revision first, because reading a map that has no state yet logs a warning.</summary>
     private bool HasKeys => Map.Revision != default && Entries.Count > 0;
 
     /// <summary>

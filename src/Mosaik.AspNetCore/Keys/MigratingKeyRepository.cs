@@ -44,9 +44,7 @@ internal sealed partial class MigratingKeyRepository(IXmlRepository previous, Ke
         keys.NotifyChanged();
     }
 
-    /// <summary>
-    /// Returns the value by which elements are deduplicated. Data Protection rejects a key ring that has the same key id twice.
-    /// </summary>
+    /// <summary>Identifies duplicates. Data Protection rejects a key ring that has the same key id twice.</summary>
     internal static string IdentityOf(XElement element) =>
         element.Name == "key" && element.Attribute("id") is { } id ? id.Value : element.ToString(SaveOptions.DisableFormatting);
 

@@ -8,10 +8,7 @@ namespace Mosaik.AspNetCore.Keys;
 /// </summary>
 internal sealed class ReloadingKeyManager(IKeyManager inner, KeyRepository keys) : IDeletableKeyManager
 {
-    /// <summary>
-    /// Whether the inner manager can delete keys. <see cref="XmlKeyManager"/> supports deletion but does not implement
-    /// <see cref="IDeletableKeyManager"/>.
-    /// </summary>
+    /// <summary><see cref="XmlKeyManager"/> can delete keys, but does not implement <see cref="IDeletableKeyManager"/>.</summary>
     public bool CanDeleteKeys => inner is XmlKeyManager { CanDeleteKeys: true } or IDeletableKeyManager { CanDeleteKeys: true };
 
     public CancellationToken GetCacheExpirationToken() => keys.Changed;

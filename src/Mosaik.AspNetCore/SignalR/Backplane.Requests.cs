@@ -8,17 +8,13 @@ internal sealed partial class Backplane
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The maximum extension of a server's response timeout while data is being transferred to or from that server.</summary>
+    /// <summary>The maximum extension of a response timeout while data is being transferred to or from the server.</summary>
     private static readonly TimeSpan MaxExtension = TimeSpan.FromMinutes(10);
 
-    /// <summary>
-    /// Returns the connected servers that may host the client connection. <c>IsLikely</c> is true if a server was last known to host it.
-    /// </summary>
+    /// <summary>Returns the connected servers that may host the client. <c>IsLikely</c> marks a last known host.</summary>
     public List<(PeerId Peer, bool IsLikely)> ServersOf(string connection) => _broadcast.SubscribersOf(HubNames.TopicOf(HubDatumKind.Connections, connection));
 
-    /// <summary>
-    /// Registers a request to all servers that may host the client connection, including servers that are still connecting to this server.
-    /// </summary>
+    /// <summary>Registers a request to all servers that may host the client, including servers that are still connecting.</summary>
     public async ValueTask<RemoteRequest> CreateRequestAsync(string connection, CancellationToken cancellationToken)
     {
         await _broadcast.WaitForFirstContactAsync(cancellationToken).ConfigureAwait(false);
@@ -88,9 +84,7 @@ internal sealed partial class Backplane
             + "or is unreachable. The client may have run the method.");
     }
 
-    /// <summary>
-    /// Polls the failure detector for the servers from which client results are expected. The loop sleeps while no result is pending.
-    /// </summary>
+    /// <summary>Polls the failure detector for the servers that owe a client result. Sleeps while no result is pending.</summary>
     private async Task WatchOwnersAsync()
     {
         for (var hasPending = false; !Requests.IsClosed; hasPending = CheckOwners())

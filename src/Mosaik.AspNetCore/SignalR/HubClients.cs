@@ -14,7 +14,7 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
     private readonly ConcurrentDictionary<string, Clients> _groups = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, Clients> _users = new(StringComparer.Ordinal);
 
-    /// <summary>Whether a group or user of this name has a connection here.</summary>
+    /// <summary>Whether a group or user of this name has a connection to this server.</summary>
     public bool Has(string name) => _groups.ContainsKey(name) || _users.ContainsKey(name);
 
     public HubClient? Find(string id) => _all.GetValueOrDefault(id);
@@ -92,7 +92,7 @@ internal sealed class HubClients(Broadcast<HubDatum> channel)
             delivery.To(_all);
         for (var i = 0; i < datum.Targets.Count; i++)
         {
-            var target = HubNames.Canonical(datum.Targets[i]); // earlier releases do not canonicalize names
+            var target = HubNames.Canonical(datum.Targets[i]); // earlier releases do not normalize names
             if (datum.Kind == HubDatumKind.Connections && _all.TryGetValue(target, out var client))
                 delivery.To(client);
             else if (datum.Kind == HubDatumKind.Groups && _groups.TryGetValue(target, out var members))

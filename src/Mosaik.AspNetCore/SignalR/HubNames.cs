@@ -11,15 +11,12 @@ internal static class HubNames
 {
     private const int MaxLength = 32 * 1024;
 
-    /// <summary>
-    /// Returns the form in which a name is stored and sent. A name is replaced by its digest if it is too long or contains an unpaired
-    /// surrogate, which UTF-8 cannot encode.
-    /// </summary>
+    /// <summary>Replaces a name with its digest if it is too long or has an unpaired surrogate, which UTF-8 cannot encode.</summary>
     public static string Canonical(string name) => name.Length <= MaxLength && IsWellFormed(name)
         ? name
         : "\uFFFF" + Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
 
-    /// <summary>Returns the broadcast topic for a canonical connection, group or user name.</summary>
+    /// <summary>Returns the broadcast topic for a normalized connection, group or user name.</summary>
     public static Topic TopicOf(HubDatumKind kind, string name) => Topic.Of((byte)kind, name);
 
     private static bool IsWellFormed(ReadOnlySpan<char> text)

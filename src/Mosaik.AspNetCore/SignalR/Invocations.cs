@@ -3,15 +3,13 @@ using Mosaik.Primitives;
 
 namespace Mosaik.AspNetCore.SignalR;
 
-/// <summary>
-/// Tracks the invocations that are waiting for a result from one of this server's clients. Any server may have started them. Thread-safe.
-/// </summary>
+/// <summary>Tracks the invocations, started by any server, that await a result from a local client. Thread-safe.</summary>
 internal sealed class Invocations
 {
     public const int Capacity = 100_000;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, (Invocation Invocation, CancellationTokenRegistration Watch)> _pending = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (Invocation Invocation, CancellationTokenRegistration AbortRegistration)> _pending = new(StringComparer.Ordinal);
 
     /// <summary>
     /// Adds an invocation, which completes without a result if its connection closes. Returns false at capacity or if the id is in use.
@@ -43,14 +41,14 @@ internal sealed class Invocations
             return _pending.GetValueOrDefault(id).Invocation;
     }
 
-    /// <summary>Removes and returns an invocation. Returns null if it was already removed.</summary>
+    /// <summary>Returns null if the invocation was already removed.</summary>
     public Invocation? Remove(string id)
     {
         lock (_lock)
         {
             if (!_pending.Remove(id, out var open))
                 return null;
-            open.Watch.Unregister();
+            open.AbortRegistration.Unregister();
             return open.Invocation;
         }
     }

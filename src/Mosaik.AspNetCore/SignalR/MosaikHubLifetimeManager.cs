@@ -105,7 +105,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => Backplane.DisposeAsync();
 
-    /// <summary>Returns the distinct canonical names. Skips null, such as the id of an anonymous user.</summary>
+    /// <summary>Normalizes and deduplicates names. Skips null, such as the id of an anonymous user.</summary>
     private static IReadOnlyList<string> Names(IReadOnlyList<string?> names) =>
         names.Count == 0 ? [] : [.. names.OfType<string>().Select(HubNames.Canonical).Distinct(StringComparer.Ordinal)];
 
@@ -146,10 +146,7 @@ internal sealed partial class MosaikHubLifetimeManager<THub> : HubLifetimeManage
         return publishing;
     }
 
-    /// <summary>
-    /// Adds a connection to a group or removes it. As in SignalR without a backplane, an unknown connection is not an error, because it may
-    /// have just closed.
-    /// </summary>
+    /// <summary>As in SignalR without a backplane, an unknown connection is not an error, because it may have just closed.</summary>
     private async Task SetMemberAsync(string connectionId, string groupName, bool isMember, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(connectionId);

@@ -16,10 +16,8 @@ internal sealed class RemoteRequests(ulong lastId)
     private ulong _lastId = lastId;
     private volatile bool _isClosed;
 
-    /// <summary>Whether <see cref="Close"/> was called.</summary>
     public bool IsClosed => _isClosed;
 
-    /// <summary>Returns a new id for a request or an invocation.</summary>
     public ulong NextId() => Interlocked.Increment(ref _lastId);
 
     /// <summary>Registers a request to the given servers. The caller must <see cref="Remove"/> it.</summary>
@@ -46,7 +44,6 @@ internal sealed class RemoteRequests(ulong lastId)
             _pending.Remove(request.Id);
     }
 
-    /// <summary>Returns the servers that have not responded to a request.</summary>
     public PeerId[] PendingServersOf(RemoteRequest request)
     {
         lock (_lock)
@@ -70,9 +67,7 @@ internal sealed class RemoteRequests(ulong lastId)
         }
     }
 
-    /// <summary>
-    /// Stops waiting for a server's response, because the server has left gracefully (<paramref name="hasLeft"/>) or is unreachable.
-    /// </summary>
+    /// <summary>Stops waiting for a server that has left gracefully (<paramref name="hasLeft"/>) or is unreachable.</summary>
     public void GiveUp(RemoteRequest request, PeerId server, bool hasLeft)
     {
         lock (_lock)
@@ -148,9 +143,7 @@ internal sealed class RemoteRequest(ulong id, List<(PeerId Peer, bool IsLikely)>
 
     public IReadOnlyList<PeerId> Recipients { get; } = [.. servers.Select(static server => server.Peer).Distinct()];
 
-    /// <summary>
-    /// The servers that became unreachable before they responded. The list does not change after <see cref="IsAccepted"/> has completed.
-    /// </summary>
+    /// <summary>The servers that became unreachable before they responded. Final once <see cref="IsAccepted"/> completes.</summary>
     public List<PeerId> Unconfirmed { get; } = [];
 
     /// <summary>
@@ -164,15 +157,12 @@ internal sealed class RemoteRequest(ulong id, List<(PeerId Peer, bool IsLikely)>
     /// <summary>Whether <see cref="Result"/> is null because the owner became unreachable. It is set before the result.</summary>
     public bool IsOwnerLost { get; set; }
 
-    /// <summary>Whether a server has the connection and has performed the operation.</summary>
+    /// <summary>Completes with true if a server has the connection and has performed the operation.</summary>
     public Completion<bool> IsAccepted { get; } = new();
 
     /// <summary>The client's result of an invocation, or null if there will be none.</summary>
     public Completion<HubPayload?> Result { get; } = new();
 
-    /// <summary>
-    /// Whether the server probably hosts the connection. That is assumed if the server has announced the connection, or does not announce
-    /// its connections at all.
-    /// </summary>
+    /// <summary>True if the server has announced the connection, or does not announce its connections at all.</summary>
     public bool IsLikelyAt(PeerId server) => servers.Contains((server, true));
 }

@@ -33,7 +33,7 @@ internal sealed class AppHostSeedNode(string network, ParameterResource key) : I
             node = _node;
         if (node is null)
             return;
-        await ((Task)node).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the callers of AddressAsync observe a failure
+        await ((Task)node).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the callers of GetAddressAsync observe a failure
         if (node.IsCompletedSuccessfully)
             await (await node.ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
     }

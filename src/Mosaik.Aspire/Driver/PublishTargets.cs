@@ -6,7 +6,6 @@ namespace Mosaik.Aspire.Driver;
 /// <remarks>Targets are recognized by type name, so that this package does not have to reference the package of every target.</remarks>
 internal static class PublishTargets
 {
-    /// <summary>The warnings for a network that is published together with these resources.</summary>
     public static IEnumerable<string> WarningsOf(MosaikResource network, IEnumerable<IResource> resources)
     {
         var targets = resources.Select(static resource => resource.GetType().Name).ToHashSet(StringComparer.Ordinal);

@@ -15,7 +15,6 @@ namespace Mosaik.Cli.Bench;
 internal sealed record BenchResult(
     long Messages, double Seconds, double Rate, double MegabytesPerSecond, double ReceiverCpuUs, double P50Us, double P99Us, double MaxUs)
 {
-    /// <summary>Parses the output of <see cref="ToJson"/>.</summary>
     public static BenchResult Parse(string line)
     {
         using var document = JsonDocument.Parse(line);

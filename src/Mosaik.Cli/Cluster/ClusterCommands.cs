@@ -75,10 +75,7 @@ internal static class ClusterCommands
             throw new ToolException("the change was not confirmed, so nothing was changed; use --yes in scripts");
     }
 
-    /// <summary>
-    /// Sends a repair request for one group. On failure, prints the error and returns false instead of throwing, so that the remaining
-    /// groups are still repaired.
-    /// </summary>
+    /// <summary>Sends a request for one group. Prints a failure instead of throwing, so that the other groups are still repaired.</summary>
     public static async Task<bool> TryAsync(Node node, MemberReport group, Func<Task<string?>> request)
     {
         string? problem;

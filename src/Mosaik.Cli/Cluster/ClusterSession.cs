@@ -53,7 +53,7 @@ internal sealed class ClusterSession(Node node, TimeSpan wait, UniqueId? secret,
             }
             catch (Exception error) when (error is LinkException or MosaikTimeoutException)
             {
-                return null; // BlockerOf later names this node as the reason why its groups cannot be changed
+                return null; // FindBlocker later names this node as the reason why its groups cannot be changed
             }
         }
     }

@@ -6,10 +6,7 @@ using Mosaik.Services.Protocol;
 
 namespace Mosaik.Cli.Cluster;
 
-/// <summary>
-/// Exports a running member's local, possibly stale copy of a collection or work queue. The export works without a leader and without a
-/// data directory.
-/// </summary>
+/// <summary>Exports a running member's possibly stale copy of a collection or work queue. Needs no leader or data directory.</summary>
 internal static class StaleExport
 {
     public static Option<string> From { get; } = new("--from")
@@ -19,9 +16,7 @@ internal static class StaleExport
             + "Default: the leader's data, or after --wait without a leader, the most complete copy.",
     };
 
-    /// <summary>
-    /// Runs the export and returns true. If <c>--from</c> is absent and the collection has a leader, writes nothing and returns false.
-    /// </summary>
+    /// <summary>Returns false without exporting if <c>--from</c> is absent and the collection has a leader.</summary>
     public static async Task<bool> TryRunAsync(Node node, DataType kind, string name, TimeSpan wait, CancellationToken cancellation)
     {
         var (parsed, from) = (node.Parsed, node.Parsed.GetValue(From));

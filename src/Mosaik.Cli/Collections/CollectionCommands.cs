@@ -13,10 +13,7 @@ using Mosaik.Primitives;
 
 namespace Mosaik.Cli.Collections;
 
-/// <summary>
-/// <c>mosaik map get|set|remove|dump|watch NAME …</c> and the equivalent commands for other collections, which inspect and repair the data
-/// of a running system.
-/// </summary>
+/// <summary><c>mosaik map get|set|remove|dump|watch NAME …</c> and the equivalent commands for the other collections.</summary>
 internal static class CollectionCommands
 {
     public static readonly SecretOption Secret = new(
@@ -75,7 +72,6 @@ internal static class CollectionCommands
         File = GroupCommands.NonEmptyArgument("FILE", "A file with one JSON object per line, as 'export' writes it, or - for stdin."),
     };
 
-    /// <summary>Creates one command per kind of collection.</summary>
     public static IEnumerable<Command> Create()
     {
         yield return Create("map", "Reads or changes a replicated map.", [Key, Value],
@@ -315,7 +311,6 @@ internal static class CollectionCommands
     /// <summary>A subcommand of a collection command, such as <c>get</c>.</summary>
     private sealed record Verb(string Name, string Description, string[] Arguments)
     {
-        /// <summary>Whether the subcommand modifies the collection.</summary>
         public bool Writes { get; init; }
 
         /// <summary>The argument that names a file; null if there is none.</summary>

@@ -6,7 +6,6 @@ namespace Mosaik.Cli.Collections;
 /// <summary>Prints the items of an open collection.</summary>
 internal sealed class CollectionPrinter(Node node, string title, TextCollection collection)
 {
-    /// <summary>Prints all items.</summary>
     public void Dump()
     {
         foreach (var row in collection.Rows)

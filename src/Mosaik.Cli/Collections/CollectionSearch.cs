@@ -22,16 +22,12 @@ internal sealed class CollectionSearch(Node node, string name, CollectionShape a
     /// <summary>The value of <c>--safety</c>, or null if the option is absent.</summary>
     public Safety? Safety { get; init; }
 
-    /// <summary>The collection secret; null if there is none.</summary>
     public UniqueId? Secret { get; init; }
 
     /// <summary>The capacity of a queue.</summary>
     public ulong Capacity { get; init; }
 
-    /// <summary>
-    /// The description of an announced collection that has the requested name but does not match the command or its options. Null if no
-    /// such collection was found.
-    /// </summary>
+    /// <summary>Describes an announced collection that has the name but does not match the command's options; null if there is none.</summary>
     public string? Mismatch { get; private set; }
 
     private GroupKey Key => GroupKey.FromName(StoreId.From(name), Secret);

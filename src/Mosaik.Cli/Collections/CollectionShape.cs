@@ -22,7 +22,6 @@ internal sealed record CollectionShape(DataType Kind, TextType[] Types)
     /// <summary>The type names that are used to derive the collection's id.</summary>
     public string[] WireNames => Array.ConvertAll(Types, static type => type.WireName);
 
-    /// <summary>Whether all types are built into the CLI.</summary>
     public bool HasOnlyBuiltInTypes => !Array.Exists(Types, static type => type is RawType);
 
     /// <summary>Returns the collection kind for a CLI command name, such as "map".</summary>

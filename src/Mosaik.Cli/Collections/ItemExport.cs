@@ -11,7 +11,6 @@ internal static class ItemExport
 {
     private const int BufferBytes = 256 * 1024;
 
-    /// <summary>The argument that names the destination.</summary>
     public static Argument<string> Target { get; } = GroupCommands.NonEmptyArgument("FILE", "The file to create, which must not exist, or - for stdout.");
 
     /// <summary>Writes the rows to the destination that the <see cref="Target"/> argument specifies.</summary>

@@ -13,10 +13,8 @@ internal sealed class ItemImport(ImportFile file, TextWriter errors)
 {
     private const int BatchBytes = 1024 * 1024;
 
-    /// <summary>The number of items written so far.</summary>
     public int Count { get; private set; }
 
-    /// <summary>The number of rows that were skipped because they had expired.</summary>
     public int Expired { get; set; }
 
     /// <summary>Checks all lines, and writes their items in order.</summary>

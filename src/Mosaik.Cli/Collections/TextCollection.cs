@@ -27,7 +27,6 @@ internal abstract class TextCollection(CollectionReader reader)
     /// <summary>Runs a subcommand that modifies the collection.</summary>
     public abstract ValueTask<Revision> WriteAsync(string verb, string[] arguments, CancellationToken cancellation);
 
-    /// <summary>Imports the items of a file into the collection.</summary>
     public abstract Task ImportAsync(ItemImport import, CancellationToken cancellation);
 
     /// <summary>Yields all current items, and then every change.</summary>

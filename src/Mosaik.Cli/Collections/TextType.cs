@@ -22,12 +22,10 @@ internal abstract class TextType(string name, string wireName)
             "bool", "true or false", static text => bool.TryParse(text, out var value) ? value : null, static value => value ? "true" : "false"),
     ];
 
-    /// <summary>The type of a list index.</summary>
     public static BuiltInType<long> Position { get; } = new(
         "index", "a non-negative integer",
         static text => long.TryParse(text, CultureInfo.InvariantCulture, out var value) && value >= 0 ? value : null, Format);
 
-    /// <summary>The names of the built-in types.</summary>
     public static string[] Names => [.. All.Select(static type => type.Name)];
 
     /// <summary>The type's name on the command line. Numeric types use Rust's names, such as <c>u64</c>.</summary>
@@ -41,10 +39,7 @@ internal abstract class TextType(string name, string wireName)
     /// <summary>Returns the built-in type with this name, or null.</summary>
     public static TextType? Find(string name) => Array.Find(All, type => type.Name == name);
 
-    /// <summary>
-    /// Returns an error message if the text is not a valid value. Returns null if the text is valid, or cannot be validated until the
-    /// collection is open.
-    /// </summary>
+    /// <summary>Returns an error message, or null if the text is valid or cannot be validated until the collection is open.</summary>
     public virtual string? Validate(string text) => null;
 
     /// <summary>Calls the visitor, passing the .NET type of the values as the generic type argument.</summary>
@@ -69,7 +64,6 @@ internal abstract class TextType<T>(string name, string wireName) : TextType(nam
     /// <exception cref="ToolException">The text is not a value of the type.</exception>
     public abstract T Parse(string text);
 
-    /// <summary>Formats a value as a field of an item.</summary>
     public abstract TextField ToField(string field, T value);
 
     /// <summary>Reads a field of an imported item.</summary>

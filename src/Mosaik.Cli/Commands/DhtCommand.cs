@@ -117,7 +117,7 @@ internal static class DhtCommand
             try
             {
                 var answer = await PingAsync(network, node, deadline.Token);
-                return new Health(true, $"healthy (uptime: {Text(answer.Entry.Entry.UptimeAt(DateTimeOffset.UtcNow))})");
+                return new Health(true, $"healthy (uptime: {FormatUptime(answer.Entry.Entry.UptimeAt(DateTimeOffset.UtcNow))})");
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {
@@ -175,7 +175,7 @@ internal static class DhtCommand
         }
     }
 
-    private static string Text(TimeSpan uptime) => uptime.TotalHours >= 1
+    private static string FormatUptime(TimeSpan uptime) => uptime.TotalHours >= 1
         ? $"{(long)uptime.TotalHours}h {uptime.Minutes}m"
         : $"{uptime.Minutes}m {uptime.Seconds}s";
 

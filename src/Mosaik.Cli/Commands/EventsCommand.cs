@@ -10,10 +10,7 @@ namespace Mosaik.Cli.Commands;
 /// <summary><c>mosaik events</c>: prints the events of a network and their causes.</summary>
 internal static class EventsCommand
 {
-    /// <summary>
-    /// The number of overview updates to wait before printing an event. A new node's name arrives after its join event, so the delay allows
-    /// the event to be printed with the name.
-    /// </summary>
+    /// <summary>How many overview updates an event is delayed by, because a new node's name arrives after its join event.</summary>
     private const int DelayUpdates = 3;
 
     private static readonly TimeSpan DefaultWait = TimeSpan.FromSeconds(5);

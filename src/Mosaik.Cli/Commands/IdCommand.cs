@@ -33,9 +33,7 @@ internal static class IdCommand
         return command;
     }
 
-    /// <summary>
-    /// Returns the peer id. If no secret was supplied, also returns the newly generated secret. The CLI never prints any other secret.
-    /// </summary>
+    /// <summary>Returns the peer id, and the secret only if it was generated here. The CLI never prints any other secret.</summary>
     private static (string Id, string? NewSecret) IdentityOf(ParseResult parsed)
     {
         var given = NodeOptions.Secret.ValueOf(parsed);

@@ -169,9 +169,7 @@ internal static class NodeOptions
                 $"The name must have at most {RecentNames.MaxLength} characters, all of them visible.")),
     };
 
-    /// <summary>
-    /// Adds the node options to a command. The caller adds <see cref="Network"/> separately, so that the help lists that option first.
-    /// </summary>
+    /// <summary>Adds the node options, except <see cref="Network"/>, which the caller adds so that the help lists it first.</summary>
     /// <param name="command">The command.</param>
     /// <param name="hasDataOption">
     /// Whether to add <c>--data</c>. Pass false if users might expect the option to select another node's data directory.
@@ -186,7 +184,6 @@ internal static class NodeOptions
         AddDiscoveryTo(command);
     }
 
-    /// <summary>Adds the discovery options to a command.</summary>
     public static void AddDiscoveryTo(Command command)
     {
         Key.AddTo(command);
@@ -238,7 +235,7 @@ internal static class NodeOptions
             result.AddError($"{result.Option.Name} must not be empty");
     }
 
-    /// <summary>Creates a duration option, whose value is null if it is omitted.</summary>
+    /// <summary>The option's value is null if it is omitted.</summary>
     public static Option<TimeSpan?> Duration(string name, string description) => new(name)
     {
         HelpName = "DURATION",
@@ -258,13 +255,11 @@ internal static class NodeOptions
         return option;
     }
 
-    /// <summary>
-    /// Returns a duration, or null if it is missing or invalid. Validators need this because GetValue throws for an invalid value.
-    /// </summary>
+    /// <summary>Returns null for a missing or invalid duration. Validators cannot use GetValue, which would throw.</summary>
     public static TimeSpan? TryGetDuration(CommandResult result, Option<TimeSpan?> option) =>
         result.GetResult(option)?.Tokens is [var token] && DurationText.TryParse(token.Value, out var duration) ? duration : null;
 
-    /// <summary>Parses and validates a name. Names are hashed into ids, so a stray character would silently produce a different id.</summary>
+    /// <summary>Names are validated because they are hashed into ids, so a stray character would silently change the id.</summary>
     public static string ParseName(ArgumentResult result) => Read(result, result.Tokens[0].Value, SettingText.Read); // the option requires one value
 
     /// <summary>Applies the rules of <see cref="ParseName"/> to each value of a repeated option.</summary>

@@ -159,14 +159,14 @@ internal static class PubCommand
         while (true)
         {
             // A read from a terminal or pipe cannot be cancelled. Ctrl+C abandons the read, and the process exits.
-            var read = await input.ReadAsync(CancellationToken.None).AsTask().WaitAsync(cancellation).ConfigureAwait(false);
-            var buffer = read.Buffer;
-            while (TryReadLine(ref buffer, read.IsCompleted, out var line))
+            var result = await input.ReadAsync(CancellationToken.None).AsTask().WaitAsync(cancellation).ConfigureAwait(false);
+            var buffer = result.Buffer;
+            while (TryReadLine(ref buffer, result.IsCompleted, out var line))
                 yield return line;
             if (buffer.Length > MaxLineBytes)
                 throw new ToolException($"a line of stdin is longer than {MaxLineBytes} bytes; split it first");
             input.AdvanceTo(buffer.Start, buffer.End);
-            if (read.IsCompleted)
+            if (result.IsCompleted)
                 yield break;
         }
     }

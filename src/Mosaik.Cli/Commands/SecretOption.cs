@@ -14,9 +14,7 @@ internal sealed class SecretOption
     private readonly Func<string, string> _read;
 
     /// <param name="name">The name of the option.</param>
-    /// <param name="variable">
-    /// The name of the environment variable for the value. The variable for the file path adds the suffix <c>_FILE</c>.
-    /// </param>
+    /// <param name="variable">The environment variable for the value. The variable for the file path adds <c>_FILE</c>.</param>
     /// <param name="read">Validates and normalizes the value, or throws <see cref="FormatException"/>.</param>
     /// <param name="description">The help text.</param>
     /// <param name="aliases">Other names of the option.</param>

@@ -24,10 +24,7 @@ internal static class StreamOptions
         Description = "Prints statistics to stderr on exit, in total and for each peer that is still connected.",
     };
 
-    /// <summary>
-    /// Adds the shared stream options and the node options to a command. The caller adds <c>--network</c> and <c>--stream</c> separately,
-    /// so that the help lists them first.
-    /// </summary>
+    /// <summary>The caller adds <c>--network</c> and <c>--stream</c> separately, so that the help lists them first.</summary>
     public static void AddTo(Command command)
     {
         command.Options.Add(PeerTags);
@@ -61,7 +58,6 @@ internal static class StreamOptions
         return tags.Length == 0 ? null : peer => tags.All(tag => peer.Tags.Contains(tag));
     }
 
-    /// <summary>Prints the total, followed by the statistics for each peer that is still connected.</summary>
     public static async ValueTask WriteStatsAsync(
         string total, IEnumerable<ChannelInfo> channels, Func<ChannelInfo, PeerId> peerOf)
     {

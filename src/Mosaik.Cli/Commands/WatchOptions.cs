@@ -40,10 +40,7 @@ internal static class WatchOptions
     public static Watcher Watch(Node node) =>
         node.Network.Monitor.Watch(new WatchSettings { Interval = IntervalOf(node.Parsed), Names = node.Parsed.GetValue(Names) ?? [] });
 
-    /// <summary>
-    /// Waits until the network overview is complete or <paramref name="wait"/> elapses, and returns the overview. Used by commands that
-    /// print once and exit.
-    /// </summary>
+    /// <summary>Returns the network overview as soon as it is complete, or after <paramref name="wait"/>.</summary>
     /// <exception cref="ToolException">No node was found.</exception>
     public static async Task<NetworkOverview> SettleAsync(Node node, Watcher watcher, TimeSpan wait, CancellationToken cancellation) =>
         await watcher.SettleAsync(wait, cancellation) is { Nodes.Count: > 0 } overview

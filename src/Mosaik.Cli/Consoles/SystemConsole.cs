@@ -6,16 +6,13 @@ using Mosaik.Cli.Consoles.Windows;
 
 namespace Mosaik.Cli.Consoles;
 
-/// <summary>
-/// Provides the standard streams and signals of the process. This class implements Linux and macOS; a subclass implements Windows.
-/// </summary>
+/// <summary>The standard streams and signals of the process on Linux and macOS. A subclass implements Windows.</summary>
 internal class SystemConsole
 {
     private const int StdoutDescriptor = 1;
     private const int BrokenPipe = 32; // EPIPE
     private const int TerminalGone = 5; // EIO on a terminal
 
-    /// <summary>The console of the current operating system.</summary>
     public static SystemConsole Current { get; } = OperatingSystem.IsWindows() ? new WindowsConsole() : new SystemConsole();
 
     /// <summary>The signals that request a graceful shutdown: Ctrl+C, a service manager's stop, and a closed terminal.</summary>
@@ -24,7 +21,6 @@ internal class SystemConsole
     /// <summary>Whether a carriage return before the line feed is part of the line ending.</summary>
     public virtual bool UsesCrLf => false;
 
-    /// <summary>The encoding of stderr.</summary>
     public virtual Encoding ErrorEncoding => Console.Error.Encoding;
 
     /// <summary>Called once, before anything is read or written.</summary>
@@ -33,7 +29,6 @@ internal class SystemConsole
         // Unix terminals need no setup.
     }
 
-    /// <summary>Restores the original terminal settings.</summary>
     public virtual void Restore()
     {
         // Nothing was changed.
@@ -55,7 +50,6 @@ internal class SystemConsole
     /// <summary>Returns the OS handle of stdout. Disposing the handle does not close stdout.</summary>
     public virtual SafeFileHandle OutputHandle() => new(StdoutDescriptor, ownsHandle: false);
 
-    /// <summary>Whether a write failed because the pipe or terminal was closed.</summary>
     public virtual bool HasNoReader(IOException error) =>
         error.HResult == BrokenPipe || (error.HResult == TerminalGone && !Console.IsOutputRedirected && !Console.IsInputRedirected);
 }

@@ -21,7 +21,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
 
     private static ReadOnlySpan<byte> Magic => "MOSKBAK1"u8;
 
-    /// <summary>Writes a new backup atomically. The file appears at <paramref name="path"/> only after all of its content is on disk.</summary>
+    /// <summary>Writes a backup atomically: the file appears at <paramref name="path"/> only after all content is on disk.</summary>
     /// <returns>The size in bytes.</returns>
     public static long Write(
         string path, NodeFolder node, GroupId group, IEnumerable<(string Name, FrozenFile File)> files, CancellationToken cancellation) =>
@@ -161,9 +161,7 @@ internal sealed record BackupFile(GroupId Group, NetworkId Network, bool NeedsSe
         return files;
     }
 
-    /// <summary>
-    /// Restores the zero padding at the end of a log segment. Backups omit the padding, and without it the segment would appear truncated.
-    /// </summary>
+    /// <summary>Restores a log segment's trailing zeros, which backups omit. Without them the segment would appear truncated.</summary>
     private static FrozenFile WithUnusedBlocks(FrozenFile file)
     {
         var block = new byte[JournalBlock.Size];

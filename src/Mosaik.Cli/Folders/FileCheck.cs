@@ -9,9 +9,7 @@ namespace Mosaik.Cli.Folders;
 /// <param name="Content">A description of the content, or of the corruption.</param>
 internal sealed record FileCheck(string Name, long Bytes, bool IsIntact, string Content)
 {
-    /// <summary>
-    /// Checks all snapshots and log segments. This includes older files, which a node reads only if the newest snapshot is corrupted.
-    /// </summary>
+    /// <summary>Includes the older snapshots and segments, which a node reads only if the newest snapshot is corrupted.</summary>
     public static IEnumerable<FileCheck> CheckAll(FrozenFolder folder)
     {
         foreach (var name in folder.List(FrozenFolder.SnapshotExtension))

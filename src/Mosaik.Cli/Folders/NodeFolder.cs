@@ -78,9 +78,7 @@ internal sealed record NodeFolder(string Path, PeerId Peer, NetworkId Network)
         };
     }
 
-    /// <summary>
-    /// Returns a group's metadata, or null if it is unreadable. The error is reported later, when the caller reads the whole group.
-    /// </summary>
+    /// <summary>Returns null if the metadata is unreadable. The error is reported when the caller reads the whole group.</summary>
     public GroupFile? TryReadMetadata(GroupId group)
     {
         try

@@ -32,7 +32,6 @@ internal static class BackupAllCommand
         var (written, failed) = (0, 0);
         foreach (var id in node.Groups)
         {
-            // If a group cannot be read, report the error and continue with the remaining groups.
             try
             {
                 if (Write(node, id, target, cancellation) is not { } report)

@@ -43,7 +43,6 @@ internal static partial class GroupCommands
         },
     };
 
-    /// <summary>Returns the data directory and the group that the command line selects.</summary>
     public static (NodeFolder Node, GroupId Id) ResolveGroup(ParseResult parsed)
     {
         var node = NodeFolder.Open(parsed.GetRequiredValue(Data));

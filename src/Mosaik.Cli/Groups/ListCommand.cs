@@ -69,9 +69,7 @@ internal static class ListCommand
         return ExitCode.Success;
     }
 
-    /// <summary>
-    /// Reads a group. A read error is returned in <c>Condition</c> instead of being thrown, so that the other groups are still listed.
-    /// </summary>
+    /// <summary>Returns a read error in <c>Condition</c> instead of throwing, so that the other groups are still listed.</summary>
     private static (StoredGroup? Group, long Bytes, string Condition) TryRead(NodeFolder node, GroupId id)
     {
         long bytes = 0;

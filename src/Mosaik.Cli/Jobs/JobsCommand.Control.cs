@@ -50,7 +50,8 @@ internal static partial class JobsCommand
             throw new ToolException($"no {noun} has the number {string.Join(" or ", missing)}; see 'mosaik jobs show', and select another state with --state");
     }
 
-    // The replica has just caught up with the leader. A local read is therefore current, and does not activate a feature level.
+    // The replica has just caught up with the leader, so a local read is current. Unlike a leader query, it does not raise the queue's
+    // feature level.
     private static JobStatus FindJob(JobDriver queue, string id) => queue.Read(table => JobQueries.FindStatus(table, id))
         ?? throw new ToolException($"the work queue '{queue.Name}' has no job with the id '{id}'; a finished job is kept only for the DeduplicationWindow");
 

@@ -40,11 +40,11 @@ internal sealed record ScreenState
     public bool Matches(IEnumerable<string> texts) => Search.Length == 0 || texts.Any(text => text.Contains(Search, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>Sorts rows by the selected key, and then by name.</summary>
-    public IEnumerable<T> Sort<T>(IEnumerable<T> rows, Func<T, (string Name, Level Trouble, double? Load, double? Delay)> keysOf) => rows
+    public IEnumerable<T> Sort<T>(IEnumerable<T> rows, Func<T, (string Name, Level Severity, double? Load, double? Delay)> keysOf) => rows
         .Select(row => (Row: row, Keys: keysOf(row)))
         .OrderByDescending(item => Sorting switch
         {
-            Sorting.Trouble => (double)item.Keys.Trouble,
+            Sorting.Trouble => (double)item.Keys.Severity,
             Sorting.Load => item.Keys.Load,
             Sorting.Delay => item.Keys.Delay,
             _ => 0,

@@ -12,11 +12,11 @@ namespace Mosaik.DistributedLock.Driver;
 /// </summary>
 /// <param name="driver">The driver that sends the requests to the replicated lock table.</param>
 /// <param name="name">The lock name that the application passed.</param>
-/// <param name="ticket">The kind of semaphore or reader-writer access to request, or null for an exclusive lock.</param>
+/// <param name="ticket">The semaphore or reader-writer access to request, or null for an exclusive lock.</param>
 internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null) : IDistributedLock
 {
-    // Hash the name if it is too long for the lock table or contains surrogates, which may be invalid Unicode. Ticket relies on this rule:
-    // its table keys start with a surrogate pair, so they cannot collide with the key of an application's lock.
+    // Hash the name if it is too long for the lock table or contains surrogates, which may be invalid Unicode. AccessRequest relies on this
+    // rule: its table keys start with a surrogate pair, so they cannot collide with the key of an application's lock.
     private readonly string _key = name.Length <= LockTableCore.MaxNameLength && !name.Any(char.IsSurrogate)
         ? name
         : UniqueId.Hash(MemoryMarshal.AsBytes(name.AsSpan())).ToString(null, null);
@@ -35,7 +35,7 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
     public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
         AcquireOrNullAsync(ValidateTimeout(timeout), cancellationToken);
 
-    /// <summary>Validates a timeout. It is called outside the async methods, so that an invalid argument throws synchronously.</summary>
+    /// <summary>Called outside the async methods, so that an invalid argument throws synchronously.</summary>
     private static TimeSpan ValidateTimeout(TimeSpan timeout) =>
         timeout == Timeout.InfiniteTimeSpan || (timeout >= TimeSpan.Zero && timeout <= TimeSpan.FromMilliseconds(int.MaxValue))
             ? timeout
@@ -73,7 +73,7 @@ internal class SharedLock(LockDriver driver, string name, Ticket? ticket = null)
         }
     }
 
-    private async Task<(MosaikLockHandle? Handle, bool IsAnswered)> RequestAsync(bool waits, TimeSpan timeout, CancellationToken cancellationToken)
+    private async Task<(MosaikLockHandle? Handle, bool HasResponse)> RequestAsync(bool waits, TimeSpan timeout, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         var (claim, caller) = driver.Open(name, _key, ticket, waits);

@@ -6,9 +6,7 @@ internal enum ClaimPhase
     /// <summary>The request has not been applied to the lock table yet, or is waiting in the lock's queue.</summary>
     Requested,
 
-    /// <summary>
-    /// A semaphore or reader-writer request (a ticket) is in the lock table and is waiting for earlier tickets to be released.
-    /// </summary>
+    /// <summary>A semaphore or reader-writer request is in the lock table, and waits for earlier requests to be released.</summary>
     Queued,
 
     /// <summary>The table has granted the lock. The caller is notified once the session has confirmed that enough lease time remains.</summary>
@@ -61,8 +59,8 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
     public Ticket? Ticket { get; init; }
 
     /// <summary>
-    /// Whether the resource was unavailable for a ticket that must not wait. The caller is notified once the ticket has been removed from
-    /// the table.
+    /// Whether a try-acquire found its semaphore or reader-writer lock unavailable. The caller is notified once the request has been
+    /// removed from the table.
     /// </summary>
     public bool IsRefused { get; set; }
 
@@ -73,7 +71,7 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
     /// <summary>Whether the request was ever sent, and so may be in the table.</summary>
     public bool WasSent { get; set; }
 
-    /// <summary>Whether the request was omitted from a command batch because the local table showed the ticket's resource as held.</summary>
+    /// <summary>Whether the request was omitted from a command batch because the local table showed its resource as held.</summary>
     public bool IsDeferred { get; set; }
 
     /// <summary>Whether the caller stopped waiting without ever holding the lock. In that case the fencing token was never used.</summary>
@@ -82,7 +80,7 @@ internal sealed class Claim(ulong number, string name, bool waits, object? calle
     /// <summary>How many times the lock was granted to this queue position after the caller had stopped waiting.</summary>
     public int WastedGrants { get; set; }
 
-    /// <summary>The requested ticket or lock name. Waiting claims with equal targets are interchangeable.</summary>
+    /// <summary>The access request or lock name. Waiting claims with equal targets are interchangeable.</summary>
     public object Target => (object?)Ticket ?? Name;
 
     /// <summary>Takes over the request, and thus the queue position, of an abandoned claim whose release has not been sent.</summary>

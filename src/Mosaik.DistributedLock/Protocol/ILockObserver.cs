@@ -3,13 +3,11 @@ namespace Mosaik.DistributedLock.Protocol;
 /// <summary>Observes the changes of the lock table, in log order.</summary>
 internal interface ILockObserver
 {
-    /// <summary>A session has renewed its lease.</summary>
     void OnRenewed(ulong session, TimeSpan renewedAt, TimeSpan lease);
 
     /// <summary>A session no longer has any requests in the table.</summary>
     void OnIdle(ulong session);
 
-    /// <summary>A request was granted its lock.</summary>
     void OnGranted(ulong session, ulong request, string name, long fencingToken);
 
     /// <summary>A request was rejected or removed from the table.</summary>

@@ -30,7 +30,7 @@ internal sealed partial class LockSessionCore
         var postponed = _congested.Count > 0 ? RelieveCongestion() : null;
         List<LockCommand> commands = [];
         List<Claim> refused = [];
-        var planned = new Dictionary<string, (int All, int NotReading)>(StringComparer.Ordinal);
+        var planned = new Dictionary<string, (int Total, int NonReaders)>(StringComparer.Ordinal);
         var needsRoundTrip = Now >= RenewalAt;
         foreach (var claim in _unsent.TakeWhile(_ => commands.Count < MaxBatch).Select(number => _claims[number]))
         {

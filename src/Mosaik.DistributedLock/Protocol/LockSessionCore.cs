@@ -40,10 +40,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
 
     private TimeSpan RenewalAt => _claims.Count > 0 ? _leases.RenewAt : TimeSpan.MaxValue;
 
-    /// <summary>
-    /// Requests the exclusive lock <paramref name="name"/>, or the semaphore or reader-writer access described by <paramref name="ticket"/>
-    /// if that argument is not null.
-    /// </summary>
+    /// <summary>Requests the exclusive lock <paramref name="name"/>, or the access in <paramref name="ticket"/> if that is not null.</summary>
     public Claim Open(string name, bool waits, object caller, Ticket? ticket = null)
     {
         var number = ++_lastNumber;
@@ -72,9 +69,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         _unsent.Add(claim.Number);
     }
 
-    /// <summary>
-    /// Reports held locks as lost if the lease is no longer valid. Hands granted locks to their callers if the lease was renewed recently.
-    /// </summary>
+    /// <summary>Reports held locks as lost if the lease has lapsed, and hands out granted locks if it was renewed recently.</summary>
     public void Advance()
     {
         if (Now >= LossDeadline)
@@ -196,7 +191,7 @@ internal sealed partial class LockSessionCore(ulong self, TimeSpan lease) : ILoc
         foreach (var claim in _claims.Values.Where(static claim => claim.WasSent).ToArray())
         {
             if (claim.Phase == ClaimPhase.Queued)
-                claim.Phase = ClaimPhase.Requested; // OnGranted below queues the claim again
+                claim.Phase = ClaimPhase.Requested; // OnLockGranted below queues the claim again
             var token = requests.GetValueOrDefault(claim.Number)?.Token;
             if (token is null || (claim.Phase is ClaimPhase.Granted or ClaimPhase.Held && token != claim.FencingToken))
                 OnAbsent(self, claim.Number, AbsenceReason.Expired);

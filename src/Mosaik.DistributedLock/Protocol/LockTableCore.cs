@@ -117,9 +117,7 @@ internal sealed class LockTableCore(ILockObserver observer, int capacity = LockT
             GrantFirst(node.Value.Name);
     }
 
-    /// <summary>
-    /// Expires a session. All its requests are removed before any lock is granted, because the next waiter may belong to the same session.
-    /// </summary>
+    /// <summary>Removes all requests before granting any lock, because the next waiter may belong to the same session.</summary>
     private void Expire(Session session)
     {
         LinkedListNode<Request>[] nodes = [.. session.Requests.Values];

@@ -1,19 +1,19 @@
 namespace Mosaik.DistributedLock.Protocol;
 
 /// <summary>
-/// Indexes the tickets (semaphore and reader-writer requests) in the lock table, and decides when a local ticket is admitted, that is,
-/// acquires its resource.
+/// Indexes the access requests (for semaphores and reader-writer locks) in the lock table, and decides when a local request is admitted,
+/// that is, acquires its resource.
 /// </summary>
 /// <remarks>
-/// Admission depends only on the tickets ahead in the queue, and that set can only shrink. The decision is therefore safe even if the local
-/// table is stale. The size of the index is bounded by the table's capacity.
+/// Admission depends only on the requests ahead in the queue, and that set can only shrink. The decision is therefore safe even if the
+/// local table is stale. The size of the index is bounded by the table's capacity.
 /// </remarks>
 internal sealed class TicketQueuesCore
 {
     private readonly Dictionary<string, ResourceQueue> _queues = new(StringComparer.Ordinal);
     private readonly Dictionary<(ulong Session, ulong Request), (string Resource, long Token)> _positions = [];
 
-    /// <summary>Adds a request that the table has granted. Ignores duplicates and requests that are not tickets.</summary>
+    /// <summary>Adds a request that the table has granted. Ignores duplicates and ordinary exclusive locks.</summary>
     public void Add(ulong session, ulong request, string name, long token)
     {
         if (Ticket.Parse(name) is not { } ticket || !_positions.TryAdd((session, request), (ticket.Resource, token)))
@@ -25,7 +25,7 @@ internal sealed class TicketQueuesCore
             queue.NotReading.Add(token);
     }
 
-    /// <summary>Returns whether the indexed ticket with the given fencing token has acquired its resource.</summary>
+    /// <summary>Whether the indexed request with the given fencing token has acquired its resource.</summary>
     public bool IsAdmitted(Ticket ticket, long token)
     {
         var queue = _queues[ticket.Resource];
@@ -38,21 +38,21 @@ internal sealed class TicketQueuesCore
     }
 
     /// <summary>
-    /// Returns whether a new ticket would be admitted immediately, given the indexed tickets and the tickets already planned for the
+    /// Returns whether a new request would be admitted immediately, given the indexed requests and the requests already planned for the
     /// current command batch. If so, increments the per-resource counts in <paramref name="planned"/>.
     /// </summary>
-    public bool TryPlan(Ticket ticket, Dictionary<string, (int All, int NotReading)> planned)
+    public bool TryPlan(Ticket ticket, Dictionary<string, (int Total, int NonReaders)> planned)
     {
         if (!planned.TryGetValue(ticket.Resource, out var ahead) && _queues.TryGetValue(ticket.Resource, out var queue))
             ahead = (queue.All.Count, queue.NotReading.Count);
         var isReader = ticket.Kind == TicketKind.Read;
-        if (isReader ? ahead.NotReading > 0 : ahead.All >= Math.Max(1, ticket.Permits))
+        if (isReader ? ahead.NonReaders > 0 : ahead.Total >= Math.Max(1, ticket.Permits))
             return false;
-        planned[ticket.Resource] = (ahead.All + 1, ahead.NotReading + (isReader ? 0 : 1));
+        planned[ticket.Resource] = (ahead.Total + 1, ahead.NonReaders + (isReader ? 0 : 1));
         return true;
     }
 
-    /// <summary>Registers a local request as waiting. <see cref="Remove"/> returns the request's claim once the ticket is admitted.</summary>
+    /// <summary>Registers a local request as waiting. <see cref="Remove"/> returns its claim once it is admitted.</summary>
     public void Wait(Ticket ticket, Claim claim) => _queues[ticket.Resource].Waiting[claim.FencingToken] = (ticket, claim);
 
     /// <summary>Removes a request that has left the table, and returns the waiting claims that are now admitted.</summary>
@@ -66,7 +66,7 @@ internal sealed class TicketQueuesCore
         queue.Waiting.Remove(position.Token);
         if (queue.All.Count == 0)
             _queues.Remove(position.Resource);
-        var admitted = queue.Waiting.TakeWhile(waiter => IsAdmitted(waiter.Value.Ticket, waiter.Key)).ToList();
+        var admitted = queue.Waiting.TakeWhile(waiter => IsAdmitted(waiter.Value.Access, waiter.Key)).ToList();
         admitted.ForEach(waiter => queue.Waiting.Remove(waiter.Key));
         return admitted.ConvertAll(static waiter => waiter.Value.Claim);
     }
@@ -77,20 +77,19 @@ internal sealed class TicketQueuesCore
         _positions.Clear();
     }
 
-    /// <summary>Indexes the tickets of a table that was loaded from a snapshot.</summary>
     public void Load(LockTableCore table)
     {
         foreach (var request in table.Sessions.SelectMany(session => table.RequestsOf(session.Id)).Where(static request => request.Token > 0))
             Add(request.Session, request.Number, request.Name, request.Token);
     }
 
-    /// <summary>The tickets for one resource, ordered by fencing token.</summary>
+    /// <summary>The fencing tokens of the requests for one resource. Non-readers are writers and semaphore requests.</summary>
     private sealed class ResourceQueue
     {
         public SortedSet<long> All { get; } = [];
 
         public SortedSet<long> NotReading { get; } = [];
 
-        public SortedDictionary<long, (Ticket Ticket, Claim Claim)> Waiting { get; } = [];
+        public SortedDictionary<long, (Ticket Access, Claim Claim)> Waiting { get; } = [];
     }
 }

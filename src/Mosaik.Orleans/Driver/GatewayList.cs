@@ -8,9 +8,7 @@ using Orleans.Runtime;
 
 namespace Mosaik.Orleans.Driver;
 
-/// <summary>
-/// Lists the gateways from the client's local replica of the membership table. This works even while the table's Raft group has no leader.
-/// </summary>
+/// <summary>Lists the gateways from the client's replica of the membership table, even while the table has no leader.</summary>
 internal sealed class GatewayList(MembershipGroup group, IOptions<GatewayOptions> options) : IGatewayListProvider
 {
     public TimeSpan MaxStaleness => options.Value.GatewayListRefreshPeriod;

@@ -51,7 +51,6 @@ internal sealed class MembershipGroup : IAsyncDisposable, IDisposable
 
     public GroupWhen When => _group.When;
 
-    /// <summary>Creates the member from a host's services.</summary>
     public static MembershipGroup Create(IServiceProvider services, GroupRole role)
     {
         var options = services.GetRequiredService<IOptions<MosaikClusteringOptions>>().Value;

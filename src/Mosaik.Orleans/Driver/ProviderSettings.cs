@@ -8,7 +8,7 @@ namespace Mosaik.Orleans.Driver;
 /// <summary>Reads and validates the options that are common to all Orleans providers.</summary>
 internal static class ProviderSettings
 {
-    /// <summary>Overrides options with a provider's configuration section. Aspire adds <c>ServiceKey</c> and <c>ConnectionName</c> to every such section.</summary>
+    /// <summary>Applies a provider's configuration section. Aspire adds <c>ServiceKey</c> and <c>ConnectionName</c> to each.</summary>
     public static (ReplicationOptions Shared, TimeSpan Timeout, string? NodeKey) Read(
         IConfigurationSection section, ReplicationOptions shared, TimeSpan timeout, string? nodeKey, params string[] ownKeys) => (
         new SettingsSection(section).Bind(shared, [.. ownKeys, "Timeout", "NodeKey", "ProviderType", "ServiceKey", "ConnectionName"]),

@@ -41,10 +41,7 @@ internal static class SiloTables
 
     public static IdSpan IdOf(string text) => text.Length == 0 ? default : new(text[0] == '\0' ? Convert.FromHexString(text.AsSpan(1)) : Encoding.UTF8.GetBytes(text));
 
-    /// <summary>
-    /// Converts an ETag to a revision. A null or empty ETag means that the row does not exist. A malformed ETag yields a revision that
-    /// matches no row.
-    /// </summary>
+    /// <summary>A null or empty ETag means that the row does not exist. A malformed ETag yields a revision that matches no row.</summary>
     public static Revision RevisionOf(string? eTag) => new(
         string.IsNullOrEmpty(eTag) ? 0 : ulong.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0 ? number : ulong.MaxValue);
 

@@ -9,7 +9,7 @@ using Mosaik.Postcard.Converters;
 
 namespace Mosaik.Postcard.Building;
 
-/// <summary>The converters for primitive and framework types. These converters are predefined instead of built from PolyType metadata.</summary>
+/// <summary>The converters for primitive and framework types, which are predefined instead of built from PolyType metadata.</summary>
 internal static class BuiltInConverters
 {
     private static readonly FrozenDictionary<Type, PostcardConverter> ByType = new PostcardConverter[]

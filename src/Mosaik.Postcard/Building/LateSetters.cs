@@ -16,7 +16,7 @@ internal sealed class LateSetters : TypeShapeVisitor
     public static bool CanSet(IPropertyShape property) =>
         property.HasGetter && HiddenState.IsStoredIn(property) && (FindJsonIncludeProperty(property) is not null || CreateRefillAction(property.PropertyType) is not null);
 
-    /// <summary>Creates the setter for a property. The caller must first check <see cref="CanSet"/>.</summary>
+    /// <summary>The caller must first check <see cref="CanSet"/>.</summary>
     public static Setter<TOwner, T> Of<TOwner, T>(IPropertyShape<TOwner, T> property)
     {
         if (FindJsonIncludeProperty(property) is { } included)

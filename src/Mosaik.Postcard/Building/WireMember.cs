@@ -8,9 +8,7 @@ namespace Mosaik.Postcard.Building;
 /// <param name="Parameter">The constructor parameter or initializer that sets the member, or null if it is set after construction.</param>
 internal sealed record WireMember(IPropertyShape Property, IParameterShape? Parameter)
 {
-    /// <summary>
-    /// Whether the member has no accessible setter or constructor parameter, so that <see cref="LateSetters"/> sets it after construction.
-    /// </summary>
+    /// <summary>Whether the member has no accessible setter or constructor parameter, and so needs <see cref="LateSetters"/>.</summary>
     public bool IsLate => Parameter is null && !Property.HasSetter;
 
     /// <summary>

@@ -2,9 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>
-/// Converts numeric types whose encoding is identical to their little-endian memory layout. Spans of such values are block-copied.
-/// </summary>
+/// <summary>Block-copies spans of numeric types whose encoding is identical to their little-endian memory layout.</summary>
 internal sealed class BlockConverter<T, TCodec> : ValueConverter<T, TCodec>
     where T : unmanaged
     where TCodec : struct, IValueCodec<T>

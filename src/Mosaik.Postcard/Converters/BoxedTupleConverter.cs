@@ -28,7 +28,6 @@ internal sealed class BoxedTupleConverter<T> : PostcardConverter<T>
             : throw new NotSupportedException($"Without dynamic code, a tuple can have only built-in types and enums. Replace {typeof(T).DisplayName()} with a record that has [GenerateShape].")),
     ];
 
-    /// <summary>Whether the type is a value tuple and dynamic code is unavailable.</summary>
     public static bool IsNeeded => !RuntimeFeature.IsDynamicCodeSupported && typeof(T).IsValueType && default(T) is ITuple && typeof(T).Namespace == nameof(System);
 
     public override int MinimumSize => _items.Sum(static item => item.Converter.MinimumSize);

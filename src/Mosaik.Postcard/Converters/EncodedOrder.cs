@@ -3,9 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>
-/// Sorts the encoded entries of an unordered set or map by their key bytes, so that equal collections always have the same encoding.
-/// </summary>
+/// <summary>Sorts the encoded entries of an unordered set or map by key bytes, so that equal collections encode equally.</summary>
 /// <remarks>
 /// The caller writes the entries in enumeration order, and calls <see cref="Mark"/> after each entry. <see cref="Apply"/> then sorts the
 /// recorded positions with heapsort (in place and always O(n log n)), and rearranges the output by using a pooled buffer. Output that is
@@ -27,10 +25,7 @@ internal ref struct EncodedOrder(int count)
         _entries[_count++] = new Entry(start, keyEnd - start, end - start);
     }
 
-    /// <summary>
-    /// Sorts the entries written since <paramref name="start"/>, unless <paramref name="keepOrder"/> is true. Then returns the rented
-    /// arrays to the pool.
-    /// </summary>
+    /// <summary>Sorts the entries written since <paramref name="start"/>, if requested, and returns the rented arrays.</summary>
     public readonly void Apply(ref PostcardWriter writer, int start, bool keepOrder = false)
     {
         if (_count != count)

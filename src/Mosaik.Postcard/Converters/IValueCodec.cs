@@ -2,9 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>
-/// Writes and reads one built-in type. Implementations are empty structs, so the JIT specializes generic callers and inlines the calls.
-/// </summary>
+/// <summary>Writes and reads one built-in type. Implementations are empty structs, so that the JIT inlines the calls.</summary>
 internal interface IValueCodec<T>
 {
     /// <summary>The minimum encoded size of a value, in bytes.</summary>

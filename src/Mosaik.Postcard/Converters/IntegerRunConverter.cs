@@ -1,9 +1,6 @@
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>
-/// Converts 16-, 32- and 64-bit integers. Runs of short varints are vectorized by <see cref="VarintRuns"/>; the rest are converted one by
-/// one.
-/// </summary>
+/// <summary>Converts 16-, 32- and 64-bit integers, using <see cref="VarintRuns"/> to vectorize runs of short varints.</summary>
 internal sealed class IntegerRunConverter<T, TCodec> : ValueConverter<T, TCodec>
     where T : unmanaged
     where TCodec : struct, IValueCodec<T>

@@ -5,7 +5,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>Encodes a Dictionary as a count followed by the entries, sorted by encoded key. For duplicate keys, the last entry wins.</summary>
+/// <summary>Encodes a Dictionary as a count and the entries, sorted by encoded key. For duplicate keys, the last entry wins.</summary>
 internal sealed class DictionaryConverter<TKey, TValue>(PostcardConverter<TKey> key, PostcardConverter<TValue> element)
     : PostcardConverter<Dictionary<TKey, TValue>>
     where TKey : notnull

@@ -11,10 +11,7 @@ internal abstract class MemberWriter<TOwner>
     /// <summary>The converter of the member's type. Used to describe the member in the object's schema.</summary>
     public PostcardConverter Converter { get; set; } = null!; // set by the builder right after construction
 
-    /// <summary>
-    /// Whether the member is a nullable reference. Such a member is encoded as a postcard option: a presence flag, then the value if
-    /// present.
-    /// </summary>
+    /// <summary>Whether the member is a nullable reference, which is encoded as a presence flag and then the value.</summary>
     public bool IsOption { get; set; }
 
     /// <summary>Supplies the member's value if the serialized data does not include the member. Null if the member is required.</summary>

@@ -4,9 +4,7 @@ using PolyType.Abstractions;
 
 namespace Mosaik.Postcard.Converters;
 
-/// <summary>
-/// Encodes nullable value types and other option types that PolyType recognizes: tag 0 for none, or tag 1 followed by the value.
-/// </summary>
+/// <summary>Encodes nullable value types and PolyType's other option types: tag 0 for none, or tag 1 and the value.</summary>
 internal sealed class OptionConverter<TOption, T>(
     OptionDeconstructor<TOption, T> deconstruct,
     Func<TOption> createNone,

@@ -6,7 +6,6 @@ namespace Mosaik.Postcard.Converters;
 /// </summary>
 internal static class WireOrder<T>
 {
-    /// <summary>The order of elements or keys.</summary>
     public static IComparer<T> Comparer { get; } = typeof(T) == typeof(string)
         ? (IComparer<T>)(object)new Utf8Order() // T is string
         : System.Collections.Generic.Comparer<T>.Default;

@@ -25,7 +25,6 @@ internal sealed class Layout : IEquatable<Layout>
     /// <summary>The serialized layout. It cannot be decoded if it is larger than <see cref="LayoutCodec.MaxBytes"/>.</summary>
     public ReadOnlyMemory<byte> Encoded => _encoded ??= LayoutCodec.Encode(this);
 
-    /// <summary>Builds a layout from the converter of each role.</summary>
     public static Layout Of(params ReadOnlySpan<(string Role, LayoutUse Use, PostcardConverter Converter)> roles) =>
         new LayoutBuilder().Build(roles);
 

@@ -36,10 +36,7 @@ internal sealed class LayoutBuilder
     /// <summary>Creates the node for a collection or option type. The node's members describe the element types.</summary>
     public LayoutNode Container(NodeKind kind, params PostcardConverter[] elements) => new(kind, "", [.. elements.Select(e => Member("", e))]);
 
-    /// <summary>
-    /// Describes a property or field of a record. If <paramref name="isOption"/> is true, the member is a nullable reference, and its type
-    /// is wrapped in an Option node.
-    /// </summary>
+    /// <summary>Describes a record's member. With <paramref name="isOption"/>, wraps its type in an Option node.</summary>
     public LayoutMember Member(string name, PostcardConverter converter, bool isOption)
     {
         var member = Member(name, converter);

@@ -6,7 +6,7 @@ namespace Mosaik.Postcard.Layouts;
 /// </summary>
 /// <remarks>The other layout is untrusted, so the traversal is iterative and its work is bounded.</remarks>
 /// <param name="own">This release's layout.</param>
-/// <param name="other">The layout to compare with, which was either stored with the data or received from a peer.</param>
+/// <param name="other">The layout that was stored with the data or received from a peer.</param>
 internal sealed class LayoutCheck(Layout own, Layout other)
 {
     // The maximum number of member comparisons. Even the largest legitimate layouts stay far below this limit.
@@ -21,8 +21,8 @@ internal sealed class LayoutCheck(Layout own, Layout other)
     {
         foreach (var role in own.Roles)
         {
-            if (other.FindRole(role.Name) is { } theirs)
-                Visit(new Pair(role.Type, theirs.Type, (LayoutUse)role.Tag, IsOutermost: true, $"the {role.Name}"));
+            if (other.FindRole(role.Name) is { } otherRole)
+                Visit(new Pair(role.Type, otherRole.Type, (LayoutUse)role.Tag, IsOutermost: true, $"the {role.Name}"));
         }
 
         var work = 0;
@@ -160,7 +160,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
 
     private string? CompareTagged(Pair pair, LayoutNode mine, LayoutNode theirs)
     {
-        var known = theirs.Members.ToLookup(static member => member.Tag);
+        var otherByTag = theirs.Members.ToLookup(static member => member.Tag);
         var named = theirs.Members.Select(static member => (member.Name, member.Tag)).ToHashSet();
         var tags = theirs.Members.DistinctBy(static member => member.Name, StringComparer.Ordinal)
             .ToDictionary(static m => m.Name, static m => m.Tag, StringComparer.Ordinal);
@@ -174,7 +174,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
                     + $"the other, so values would be misread. Restore the number and give new members unused numbers, {MigrationAdvice}";
             }
 
-            if (known[member.Tag].FirstOrDefault() is not { } same)
+            if (otherByTag[member.Tag].FirstOrDefault() is not { } same)
                 continue;
             if (!keptTags.Contains(member.Tag) && member.IsRemoved != same.IsRemoved)
                 return DescribeReuse(mine, member, same);
@@ -185,7 +185,7 @@ internal sealed class LayoutCheck(Layout own, Layout other)
         if (pair.Use != LayoutUse.Key)
             return null;
         var ownTags = mine.Members.Select(static member => member.Tag).ToHashSet();
-        return mine.Members.FirstOrDefault(member => !known.Contains(member.Tag)) is { } added
+        return mine.Members.FirstOrDefault(member => !otherByTag.Contains(member.Tag)) is { } added
             ? $"{mine.Name}.{added.Name} exists only in this release. {KeyAdvice}"
             : theirs.Members.FirstOrDefault(member => !ownTags.Contains(member.Tag)) is { } removed
             ? $"{mine.Name}.{removed.Name} exists only in the other release. {KeyAdvice}"

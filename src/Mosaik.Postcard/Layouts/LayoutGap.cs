@@ -14,9 +14,9 @@ internal sealed class LayoutGap
     private readonly Layout _own;
     private readonly Layout _other;
     private readonly IReadOnlyList<PostcardConverter?> _converters;
-    private readonly (int Own, int Other) _root;
+    private readonly (int Local, int Other) _root;
 
-    // The (own, other) node indexes of the types that differ between the layouts, directly or in a nested type. Values of all other types
+    // The (local, other) node indexes of the types that differ between the layouts, directly or in a nested type. Values of all other types
     // are skipped without inspection.
     private readonly HashSet<(int, int)> _differing = [];
 
@@ -56,8 +56,8 @@ internal sealed class LayoutGap
     /// </param>
     /// <param name="role">The name of the top-level type in the layouts, such as "key" or "value".</param>
     public static LayoutGap? Between(Layout own, IReadOnlyList<PostcardConverter?> converters, Layout other, string role) =>
-        own.FindRole(role) is { } mine && other.FindRole(role) is { IsRemoved: false } theirs
-        && new LayoutGap(own, converters, other, (mine.Type, theirs.Type)) is { _differing.Count: > 0 } gap ? gap : null;
+        own.FindRole(role) is { } localRole && other.FindRole(role) is { IsRemoved: false } otherRole
+        && new LayoutGap(own, converters, other, (localRole.Type, otherRole.Type)) is { _differing.Count: > 0 } gap ? gap : null;
 
     /// <summary>
     /// Returns the first part of a value that the other release does not know, such as "Order.Remark", or null if there is none.
@@ -66,24 +66,24 @@ internal sealed class LayoutGap
     public string? FindIn(ReadOnlySpan<byte> value)
     {
         var reader = new PostcardReader(value);
-        return Walk(ref reader, _root, _own.Nodes[_root.Own].Name);
+        return Walk(ref reader, _root, _own.Nodes[_root.Local].Name);
     }
 
     private static LayoutMember? Counterpart(LayoutNode mine, LayoutNode theirs, int position) => mine.IsTagged
         ? theirs.Members.FirstOrDefault(member => !member.IsRemoved && member.Tag == mine.Members[position].Tag)
         : position < theirs.Members.Length && !theirs.Members[position].IsRemoved ? theirs.Members[position] : null;
 
-    private bool Differs((int Own, int Other) pair)
+    private bool Differs((int Local, int Other) pair)
     {
-        var (mine, theirs) = (_own.Nodes[pair.Own], _other.Nodes[pair.Other]);
+        var (mine, theirs) = (_own.Nodes[pair.Local], _other.Nodes[pair.Other]);
         return mine.IsInteger ? mine.Size > theirs.Size
             : (mine.Kind == NodeKind.Flags && theirs.Kind == NodeKind.Enum)
                 || Enumerable.Range(0, mine.Members.Length).Any(i => Counterpart(mine, theirs, i) is null);
     }
 
-    private IEnumerable<(int, int)> ChildrenOf((int Own, int Other) pair)
+    private IEnumerable<(int, int)> ChildrenOf((int Local, int Other) pair)
     {
-        var (mine, theirs) = (_own.Nodes[pair.Own], _other.Nodes[pair.Other]);
+        var (mine, theirs) = (_own.Nodes[pair.Local], _other.Nodes[pair.Other]);
         for (var i = 0; i < mine.Members.Length && !mine.IsEnum; i++)
         {
             if (Counterpart(mine, theirs, i) is { } known)
@@ -93,11 +93,11 @@ internal sealed class LayoutGap
 
     // Reads one value and returns the path of the first part that is unknown to the other release or cannot be parsed. The value was
     // encoded locally, so the writer's depth limit bounds the recursion.
-    private string? Walk(ref PostcardReader reader, (int Own, int Other) pair, string path)
+    private string? Walk(ref PostcardReader reader, (int Local, int Other) pair, string path)
     {
-        var mine = _own.Nodes[pair.Own];
+        var mine = _own.Nodes[pair.Local];
         if (!_differing.Contains(pair))
-            return Skip(ref reader, pair.Own) ? null : path;
+            return Skip(ref reader, pair.Local) ? null : path;
         var theirs = _other.Nodes[pair.Other];
         switch (mine.Kind)
         {
@@ -118,8 +118,8 @@ internal sealed class LayoutGap
 
     private static string? FindInEnum(LayoutNode mine, LayoutNode theirs, ulong value)
     {
-        var known = theirs.Members.Where(static member => !member.IsRemoved).Select(static member => member.Tag);
-        var unknown = theirs.Kind == NodeKind.Flags ? value & ~known.Aggregate(0UL, static (all, bit) => all | bit) : known.Contains(value) ? 0 : value;
+        var knownTags = theirs.Members.Where(static member => !member.IsRemoved).Select(static member => member.Tag);
+        var unknown = theirs.Kind == NodeKind.Flags ? value & ~knownTags.Aggregate(0UL, static (all, bit) => all | bit) : knownTags.Contains(value) ? 0 : value;
         if (unknown == 0)
             return null;
         var first = mine.Kind == NodeKind.Flags ? 1UL << BitOperations.TrailingZeroCount(unknown) : value;

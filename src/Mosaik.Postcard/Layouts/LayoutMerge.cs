@@ -15,7 +15,7 @@ internal sealed class LayoutMerge(Layout own, Layout other)
 {
     private const int None = LayoutMember.NoType;
 
-    private readonly List<(int Own, int Other)> _pairs = [(0, 0)];
+    private readonly List<(int Local, int Other)> _pairs = [(0, 0)];
     private readonly Dictionary<(int, int), int> _indexes = [];
 
     public Layout Run()

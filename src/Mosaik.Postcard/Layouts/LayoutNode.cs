@@ -93,9 +93,6 @@ internal sealed record LayoutMember(string Name, int Type, ulong Tag = 0)
     /// <summary>Whether stored values may lack this member, because some application release did not have it.</summary>
     public bool MayBeAbsent { get; init; }
 
-    /// <summary>
-    /// Whether this member exists only in other application releases. Stored values may contain the member, but this release cannot read
-    /// it.
-    /// </summary>
+    /// <summary>Whether only other releases have this member. Stored values may contain it, but this release cannot read it.</summary>
     public bool IsRemoved { get; init; }
 }

@@ -76,10 +76,7 @@ internal sealed partial class ServerProbe(Network network, PeerId peer, Action c
         }
     }
 
-    /// <summary>
-    /// Marks the server as unresponsive after the timeout but keeps waiting, so that a stalled server is included again as soon as it
-    /// responds.
-    /// </summary>
+    /// <summary>Marks the server as unresponsive after the timeout, but keeps waiting, so that it is included again promptly.</summary>
     private async Task<T> AwaitResponseAsync<T>(ValueTask<T> step)
     {
         var task = step.AsTask();

@@ -11,9 +11,7 @@ internal sealed record ServiceOffer(string Name, IReadOnlyList<Uri> Urls)
 
     public static bool IsName(string name) => name.Length > 0 && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
 
-    /// <summary>
-    /// Parses an HTTP(S) URL that has only a scheme, host and port. Returns null for anything else, such as a Unix socket address.
-    /// </summary>
+    /// <summary>Parses an HTTP(S) URL with only a scheme, host and port. Returns null otherwise, as for a Unix socket.</summary>
     public static Uri? ReadUrl(string? text) =>
         Uri.TryCreate(text?.Replace("://*", "://[::]", StringComparison.Ordinal).Replace("://+", "://[::]", StringComparison.Ordinal), UriKind.Absolute, out var url)
         && url is { Scheme: "http" or "https", PathAndQuery: "/", UserInfo: "", Fragment: "", Port: > 0 }

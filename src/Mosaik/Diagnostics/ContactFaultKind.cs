@@ -1,8 +1,6 @@
 namespace Mosaik.Diagnostics;
 
-/// <summary>
-/// The reason why a node cannot communicate with a peer. The numeric values are part of the monitoring protocol (docs/protocol/figures.md).
-/// </summary>
+/// <summary>Why a node cannot reach a peer. The numeric values are part of the wire format (docs/protocol/figures.md).</summary>
 internal enum ContactFaultKind : byte
 {
     /// <summary>This node connected to a peer that has a different network key.</summary>

@@ -7,16 +7,10 @@ namespace Mosaik.Diagnostics;
 /// <param name="uptime">The node's clock.</param>
 internal sealed class ContactFaults(Func<TimeSpan> uptime)
 {
-    /// <summary>
-    /// The maximum number of faults of each kind. Separate limits prevent faults caused by unauthorized clients from evicting the faults of
-    /// configured peers.
-    /// </summary>
+    /// <summary>Each kind has its own limit, so that unauthorized clients cannot evict the faults of configured peers.</summary>
     public const int MaxPerKind = 8;
 
-    /// <summary>
-    /// How long a fault is kept after its last occurrence. This exceeds the maximum retry interval for a configured peer, so a persistent
-    /// fault does not expire between attempts.
-    /// </summary>
+    /// <summary>Exceeds the longest retry interval for a configured peer, so that a fault does not expire between attempts.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(90);
 
     private readonly Lock _lock = new();
@@ -35,7 +29,6 @@ internal sealed class ContactFaults(Func<TimeSpan> uptime)
         }
     }
 
-    /// <summary>Records that a fault has occurred now.</summary>
     public void Report(ContactFault fault)
     {
         lock (_lock)
@@ -51,7 +44,6 @@ internal sealed class ContactFaults(Func<TimeSpan> uptime)
         }
     }
 
-    /// <summary>Removes the faults that match <paramref name="isResolved"/>. Called after a successful attempt.</summary>
     public void Clear(Predicate<ContactFault> isResolved)
     {
         lock (_lock)

@@ -8,7 +8,6 @@ namespace Mosaik.Diagnostics;
 /// </summary>
 internal sealed class FindingSources
 {
-    /// <summary>The maximum number of findings that a node reports.</summary>
     public const int MaxFindings = 32;
 
     private ImmutableList<Registration> _registrations = [];

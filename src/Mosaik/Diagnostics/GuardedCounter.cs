@@ -16,12 +16,8 @@ internal readonly struct GuardedCounter
 
     public bool Enabled => _instrument.Enabled || _alias is { Enabled: true };
 
-    /// <summary>Wraps a counter.</summary>
-    /// <param name="counter">The counter.</param>
     public static implicit operator GuardedCounter(Counter<long> counter) => new(counter);
 
-    /// <summary>Wraps an up-down counter.</summary>
-    /// <param name="counter">The counter.</param>
     public static implicit operator GuardedCounter(UpDownCounter<long> counter) => new(counter);
 
     /// <summary>

@@ -13,8 +13,6 @@ internal readonly struct GuardedGauge
 
     public bool Enabled => _gauge.Enabled || _alias is { Enabled: true };
 
-    /// <summary>Wraps a gauge.</summary>
-    /// <param name="gauge">The gauge.</param>
     public static implicit operator GuardedGauge(Gauge<long> gauge) => new(gauge);
 
     /// <summary>Records a value. If a listener throws, later listeners miss the measurement.</summary>

@@ -16,8 +16,6 @@ internal readonly struct GuardedHistogram
 
     private GuardedHistogram(Histogram<double> histogram) => _histogram = histogram;
 
-    /// <summary>Wraps a histogram.</summary>
-    /// <param name="histogram">The histogram.</param>
     public static implicit operator GuardedHistogram(Histogram<double> histogram) => new(histogram);
 
     /// <summary>Records a value. If a listener throws, later listeners miss the measurement.</summary>

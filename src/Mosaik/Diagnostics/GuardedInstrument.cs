@@ -4,9 +4,7 @@ using System.Runtime.CompilerServices;
 
 namespace Mosaik.Diagnostics;
 
-/// <summary>
-/// Records measurements and catches exceptions from the application's metric listeners, so that a faulty listener cannot stop the node.
-/// </summary>
+/// <summary>Records measurements and catches the exceptions of metric listeners, so that they cannot stop the node.</summary>
 internal static class GuardedInstrument
 {
     /// <summary>Records a measurement if the instrument is enabled. Callers do not need to check <c>Enabled</c>.</summary>
@@ -18,9 +16,7 @@ internal static class GuardedInstrument
             Publish(instrument, value, tags);
     }
 
-    /// <summary>
-    /// Creates a second instrument that publishes a renamed metric under its former name. Returns null if the metric was never renamed.
-    /// </summary>
+    /// <summary>Creates an instrument with the metric's former name. Returns null if the metric was never renamed.</summary>
     public static Instrument<long>? CreateAlias(this Instrument<long> instrument) => FormerNames.Of(instrument.Name) switch
     {
         null => null,

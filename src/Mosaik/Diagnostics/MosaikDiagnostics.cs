@@ -18,6 +18,5 @@ public static class MosaikDiagnostics
 
     private static readonly Meter SharedMeter = new(Name);
 
-    /// <summary>Returns the factory's meter, or the process-wide meter if there is no factory.</summary>
     internal static Meter MeterOf(IMeterFactory? factory) => factory?.Create(new MeterOptions(Name)) ?? SharedMeter;
 }

@@ -47,7 +47,6 @@ internal sealed class NetworkMetrics
             _egress.Add(payloadBytes, _tags);
     }
 
-    /// <summary>Frames were received.</summary>
     public void OnReceived(long payloadBytes)
     {
         if (_ingress.Enabled)

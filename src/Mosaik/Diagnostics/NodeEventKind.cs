@@ -1,8 +1,8 @@
 namespace Mosaik.Diagnostics;
 
 /// <summary>
-/// The kind of a <see cref="NodeEvent"/>. The values are part of the wire format (docs/protocol/figures.md#events), and the names appear in
-/// the output of <c>mosaik events --json</c>.
+/// The kind of a <see cref="NodeEvent"/>. The values are part of the wire format (docs/protocol/figures.md#events). The member names cannot
+/// change, because <c>mosaik events --json</c> prints them in its <c>kind</c> field.
 /// </summary>
 internal enum NodeEventKind : byte
 {
@@ -27,7 +27,7 @@ internal enum NodeEventKind : byte
     /// <summary>The peer is reached directly, at the address in <c>Text</c>.</summary>
     Direct = 7,
 
-    /// <summary>The peer became the group's leader. <c>Other</c> is the previous leader.</summary>
+    /// <summary>The peer became the group's leader. <c>OtherPeer</c> is the previous leader.</summary>
     NewLeader = 8,
 
     /// <summary>The group lost its quorum. <c>Text</c> has the voter counts.</summary>
@@ -74,6 +74,6 @@ internal enum NodeEventKind : byte
     /// <summary>The group's replicated clock is ahead of real time and cannot be set back. <c>Text</c> has the reason.</summary>
     TimeAhead = 20,
 
-    /// <summary>The condition of <see cref="ClockIgnored"/> has ended or, if there is a subject, the condition of <see cref="TimeAhead"/>.</summary>
+    /// <summary>Resolves <see cref="TimeAhead"/> if the event has a <c>Subject</c>, and otherwise <see cref="ClockIgnored"/>.</summary>
     ClockCorrected = 21,
 }

@@ -11,15 +11,12 @@ namespace Mosaik.Diagnostics;
 /// </remarks>
 internal static class Tracing
 {
-    /// <summary>Whether the activity source has a listener.</summary>
     public static bool IsOn => MosaikDiagnostics.ActivitySource.HasListeners();
 
     /// <summary>The system time, which all spans use.</summary>
     public static DateTimeOffset Now => TimeProvider.System.GetUtcNow();
 
-    /// <summary>
-    /// Starts a child of the caller's span without changing <see cref="Activity.Current"/>. Returns null if the new span is not sampled.
-    /// </summary>
+    /// <summary>Starts a child span without changing <see cref="Activity.Current"/>. Returns null if it is not sampled.</summary>
     public static Activity? Begin(
         string name, ActivityKind kind, ActivityContext parent = default, IEnumerable<KeyValuePair<string, object?>>? tags = null, ActivityLink[]? links = null)
     {

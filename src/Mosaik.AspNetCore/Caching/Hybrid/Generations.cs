@@ -57,13 +57,9 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     /// <summary>Returns the current generation, which is 0 if this server has none.</summary>
     public Dependency Find(ulong id) => new(id, cache.TryGet(id, out var generation) ? generation : 0);
 
-    /// <summary>
-    /// Whether the id is known to have no generation. Returns false while this server is joining, because its copy of the cache is still
-    /// incomplete.
-    /// </summary>
+    /// <summary>Returns false while this server is joining, because its copy of the cache is still incomplete.</summary>
     public bool IsKnownAbsent(ulong id) => cache.IsWarm && !cache.TryGet(id, out _);
 
-    /// <summary>Whether this instance created the given generation.</summary>
     public bool IsOwn(Dependency dependency) => (dependency.Generation - (seed << 1)) >> 1 <= Volatile.Read(ref _count);
 
     public bool IsCurrent(Dependency dependency) => cache.TryGet(dependency.Id, out var generation) && generation == dependency.Generation;
@@ -85,7 +81,6 @@ internal sealed class Generations(Cache<ulong, ulong> cache, ulong seed) : IAsyn
     public Task<Dependency[]> AcquireAsync(IEnumerable<ulong> ids, TimeSpan lifetime) =>
         Task.WhenAll(ids.Select(async id => new Dependency(id, await GetOrAddAsync(id, Next(), null, IdleLifetime(lifetime)).ConfigureAwait(false))));
 
-    /// <summary>Returns a new generation for <see cref="ReplaceAsync"/>.</summary>
     public Dependency Create(ulong id, bool hasValue) => new(id, Next() | (hasValue ? 1UL : 0));
 
     /// <summary>Replaces a generation on this server immediately. The task completes when all servers have the new one.</summary>

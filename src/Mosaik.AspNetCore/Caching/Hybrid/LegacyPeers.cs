@@ -34,10 +34,7 @@ internal sealed class LegacyPeers : IAsyncDisposable
         _receiving = TaskScheduler.Default.StartApplicationCode(() => ReceiveAsync(invalidate, missed));
     }
 
-    /// <summary>
-    /// Sends an invalidation. It is sent even if no legacy server is known yet, because the broadcast replays recent messages to servers
-    /// that join.
-    /// </summary>
+    /// <summary>Sends even if no legacy server is known yet, because the broadcast replays recent messages to joining servers.</summary>
     public async Task SendAsync(InvalidationKind kind, string name) => await _channel
         .SendAsync(name.Length <= MaxNameLength && CacheText.IsWellFormed(name) ? (char)kind + name : Unknown, CancellationToken.None).ConfigureAwait(false);
 

@@ -6,10 +6,7 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// <content>Loading a value after a local miss.</content>
 internal sealed partial class MosaikHybridCache
 {
-    /// <summary>
-    /// The maximum number of attempts to load or write a key that other callers keep setting concurrently. When the limit is reached, the
-    /// key is treated as not cached.
-    /// </summary>
+    /// <summary>Limits the attempts to load or write a key that is set concurrently. The key is then treated as not cached.</summary>
     private const int MaxAttempts = 4;
 
     private async ValueTask<T> GetAfterMissAsync<TState, T>(

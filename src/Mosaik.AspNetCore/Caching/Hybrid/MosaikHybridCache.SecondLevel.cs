@@ -9,16 +9,10 @@ namespace Mosaik.AspNetCore.Caching.Hybrid;
 /// </content>
 internal sealed partial class MosaikHybridCache
 {
-    /// <summary>
-    /// The maximum number of pending background writes. Further writes are skipped, so that they do not pile up while the L2 cache is
-    /// stalled.
-    /// </summary>
+    /// <summary>Writes beyond this limit are skipped, so that they do not pile up while the L2 cache is stalled.</summary>
     private const int MaxBackgroundWrites = 4096;
 
-    /// <summary>
-    /// The maximum time between a legacy server (see <see cref="LegacyPeers"/>) removing a key from the L2 cache and sending the
-    /// invalidation.
-    /// </summary>
+    /// <summary>The longest time from a legacy server's L2 removal to its invalidation message (see <see cref="LegacyPeers"/>).</summary>
     private static readonly TimeSpan MaxLegacyDelay = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan RepairDelay = TimeSpan.FromSeconds(1);
@@ -131,10 +125,7 @@ internal sealed partial class MosaikHybridCache
             await WriteSecondLevelAsync(secondLevel, key, value.Entry, current, isReplacement: true).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Removes a key from the L2 cache. Copies that were read from L2 are invalidated even after a failure, since the removal may have been
-    /// applied.
-    /// </summary>
+    /// <summary>Also invalidates copies that were read from L2, even after a failure: the removal may have been applied.</summary>
     private async Task RemoveSecondLevelAsync(SecondLevel secondLevel, string key, InvalidationKind legacyKind)
     {
         try

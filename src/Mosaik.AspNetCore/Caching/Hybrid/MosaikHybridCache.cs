@@ -214,9 +214,7 @@ internal sealed partial class MosaikHybridCache : HybridCache, IAsyncDisposable,
         ? new Payload<T>(default!) // a null value was stored
         : new Payload<T>(_serializers.Get<T>().Deserialize(new ReadOnlySequence<byte>(bytes)), bytes, _serializers.Get<T>());
 
-    /// <summary>
-    /// Returns a strictly increasing timestamp, which orders this server's entries and tag removals even if the clock is coarse or stopped.
-    /// </summary>
+    /// <summary>Strictly increases, to order this server's entries and tag removals even if the clock is coarse or stopped.</summary>
     private long NextTime()
     {
         lock (_lock)

@@ -22,7 +22,6 @@ internal sealed class Payload<T>
     /// <summary>Creates a payload whose callers share one object.</summary>
     public Payload(T value) => _shared = value;
 
-    /// <summary>Creates a payload from a value and its serialized form.</summary>
     public Payload(T value, byte[] bytes, IHybridCacheSerializer<T> serializer)
     {
         // Null is not serialized: the serializers of strings and byte arrays reject it.

@@ -51,13 +51,9 @@ internal sealed class SecondLevel(IDistributedCache cache)
             ? BinaryPrimitives.ReadInt64LittleEndian(mark)
             : null;
 
-    /// <summary>Records the time at which a tag was removed.</summary>
     public Task RemoveTagAsync(string tag, long now) => WriteMarkAsync(tag, now, MarkOptions);
 
-    /// <summary>
-    /// Writes a missing mark. The mark has a sliding expiration, so that unused marks do not accumulate in an application that has one tag
-    /// per entity.
-    /// </summary>
+    /// <summary>Writes a missing mark. Its expiration slides, so that the marks of unused tags do not accumulate.</summary>
     public Task RestoreMarkAsync(string tag, long time, TimeSpan entryLifetime) => WriteMarkAsync(
         tag, time, tag == Generations.Wildcard ? MarkOptions : new() { SlidingExpiration = entryLifetime > MinMarkIdleTime ? entryLifetime : MinMarkIdleTime });
 

@@ -30,7 +30,6 @@ internal sealed class SharedLoad<T>
         return false;
     }
 
-    /// <summary>Waits for the value on behalf of one caller.</summary>
     public async ValueTask<T> WaitAsync(CancellationToken cancellationToken)
     {
         try

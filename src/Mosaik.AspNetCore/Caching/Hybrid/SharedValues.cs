@@ -45,10 +45,7 @@ internal sealed class SharedValues(Cache<ulong, byte[]>? cache) : IAsyncDisposab
             await cache.SetAsync(generation.Generation, bytes, lifetime, null, CancellationToken.None).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Returns the value of a generation, or null. Queries the other servers if necessary, because a generation can arrive before its
-    /// value.
-    /// </summary>
+    /// <summary>Returns null on a miss. May query the other servers, because a generation can arrive before its value.</summary>
     public async Task<SharedValue?> FindAsync(Dependency generation, string key)
     {
         try

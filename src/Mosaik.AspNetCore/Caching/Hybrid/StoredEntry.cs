@@ -12,10 +12,7 @@ internal sealed record StoredEntry(long CreatedAt, long ExpiresAt, string[] Tags
 {
     private const uint Magic = 0x0143484D; // "MHC", version 1
 
-    /// <summary>
-    /// Reads an entry from the rest of a stream. Returns null if the data has another format or belongs to another key, and throws if the
-    /// data is corrupted.
-    /// </summary>
+    /// <summary>Reads the rest of a stream. Returns null for another format or another key, and throws for corrupted data.</summary>
     public static StoredEntry? Read(BinaryReader reader, string key)
     {
         if (!BinaryPrimitives.TryReadUInt32LittleEndian(reader.ReadBytes(sizeof(uint)), out var magic) || magic != Magic)

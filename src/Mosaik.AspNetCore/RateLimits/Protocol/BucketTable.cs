@@ -12,7 +12,7 @@ namespace Mosaik.AspNetCore.RateLimits.Protocol;
 internal readonly record struct BucketKey(ulong High, ulong Low);
 
 /// <summary>
-/// The state machine's command: a request for permits. It includes the limit's definition, so that servers need no shared list of limits.
+/// The state machine's command, which takes permits from a bucket. It includes the limit, so that servers need no shared list of limits.
 /// </summary>
 [GenerateShape]
 [StructLayout(LayoutKind.Auto)]
@@ -48,7 +48,7 @@ internal sealed class BucketTable(int capacity = BucketTable.Capacity)
 
     public IStateSync StateSync { get; } = new SnapshotSync(typeof(BucketTable)) { RetainedCommands = 20_000 };
 
-    /// <summary>Returns the group options. Rate limits favor availability and speed, regardless of the node's defaults.</summary>
+    /// <summary>Rate limits favor availability and speed, regardless of the node's defaults.</summary>
     public static GroupOptions OptionsOf(GroupOptions settings, Func<GroupOptions, GroupOptions>? configure)
     {
         var options = settings with { Safety = Safety.Available, IsStored = settings.IsStored ?? false };

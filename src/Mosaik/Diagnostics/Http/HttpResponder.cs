@@ -139,7 +139,6 @@ internal sealed class HttpResponder : IAsyncDisposable
         }
     }
 
-    /// <summary>Accepts a connection, or returns null if that fails.</summary>
     private async ValueTask<TcpClient?> AcceptOneAsync()
     {
         try

@@ -19,7 +19,6 @@ internal sealed class MetricFamily(Instrument instrument)
     private readonly double[] _buckets = instrument is Histogram<double> { Advice.HistogramBucketBoundaries: { } bounds } ? [.. bounds] : [];
     private int _count;
 
-    /// <summary>The Prometheus name of the metric.</summary>
     public string Name { get; } = instrument.Name.Replace('.', '_');
 
     private string Type => instrument switch
@@ -96,7 +95,7 @@ internal sealed class MetricFamily(Instrument instrument)
         text.Append(CultureInfo.InvariantCulture, $"{Name}_sum{{{labels}}} {series.Value}\n{Name}_count{{{labels}}} {series.Count}\n");
     }
 
-    /// <summary>Gets or creates the series for these labels. Returns null if <see cref="MaxSeries"/> is reached.</summary>
+    /// <summary>Returns null if <see cref="MaxSeries"/> is reached.</summary>
     private Series? GetOrAdd(int hash, ReadOnlySpan<KeyValuePair<string, object?>> labels)
     {
         if (!_series.TryGetValue(hash, out var list))

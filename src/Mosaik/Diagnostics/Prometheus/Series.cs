@@ -12,7 +12,6 @@ internal sealed class Series(KeyValuePair<string, object?>[] labels, ReadOnlyMem
     /// <summary>The value, or the sum for a histogram.</summary>
     public double Value { get; private set; }
 
-    /// <summary>The number of measurements.</summary>
     public long Count { get; private set; }
 
     /// <summary>The cumulative count of each bucket.</summary>
