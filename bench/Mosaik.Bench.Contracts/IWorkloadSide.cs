@@ -12,6 +12,9 @@ public interface IWorkloadSide
     /// <summary>Why this side cannot run here; null if it can.</summary>
     string? UnavailableReason => null;
 
+    /// <summary>Whether the side can run repeatedly after one start, and is idle between the runs.</summary>
+    bool IsReusable => false;
+
     ValueTask StartAsync(RunPlan plan);
 
     ValueTask<Sample> RunAsync(RunPlan plan);

@@ -31,7 +31,7 @@ static int Usage()
         mosaik-bench list
         mosaik-bench floors [--quick] [--out file]
         mosaik-bench run <ID…|all> [--quick|--full] [--rounds n] [--placement free|pinned|both] [--processes 1|2] [--variant v]… [--peer p]…
-            [--seconds s] [--no-floors] [--no-repeats] [--out file]
+            [--seconds s] [--no-floors] [--no-repeats] [--keep-processes] [--out file]
         mosaik-bench micro [catalog|codec]… [--quick|--full] [--rounds n] [--out file]
         unshare --net mosaik-bench lines [--megabits n] [--seconds n] [--round-trip ms] [--seed n]
         mosaik-bench soak <seconds>
@@ -112,6 +112,10 @@ static RunOptions? Parse(string[] arguments)
                 break;
             case ["--no-floors", ..]:
                 options = options with { HasFloors = false };
+                rest = rest[1..];
+                break;
+            case ["--keep-processes", ..]:
+                options = options with { KeepsProcesses = true };
                 rest = rest[1..];
                 break;
             case ["--no-repeats", ..]:

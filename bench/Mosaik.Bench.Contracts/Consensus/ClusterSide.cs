@@ -8,8 +8,11 @@ public sealed class ClusterSide(
     string name, string role, string variant, int nodes, string metric, Func<string, INodeRole> createRole) : IWorkloadSide
 {
     private readonly List<INode> _nodes = [];
+    private bool _isWarm;
 
     public string Name => name;
+
+    public bool IsReusable => true;
 
     public bool IsEncrypted { get; init; }
 
@@ -38,8 +41,9 @@ public sealed class ClusterSide(
     {
         ArgumentNullException.ThrowIfNull(plan);
         await MeasureAllAsync(new MeasureRequest(plan.WarmUp.TotalSeconds, 0, 0));
-        if (HasLongWarmUp)
+        if (HasLongWarmUp && !_isWarm)
             await JitWarmUp.RepeatUntilIdleAsync(async work => (await MeasureAllAsync(work)).Select(static m => m.Resources).Aggregate(static (a, b) => a.Plus(b)));
+        _isWarm = true;
         var measured = await MeasureAllAsync(new MeasureRequest(0, plan.Window.TotalSeconds, 0));
         var leader = measured.MaxBy(static m => m.Operations)!; // there is at least one node
         if (leader.Operations == 0)
@@ -62,6 +66,7 @@ public sealed class ClusterSide(
     {
         await Task.WhenAll(_nodes.Select(static n => n.DisposeAsync().AsTask()));
         _nodes.Clear();
+        _isWarm = false;
     }
 
     /// <summary>Returns loopback endpoints that are currently free for both TCP and UDP.</summary>

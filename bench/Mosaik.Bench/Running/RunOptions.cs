@@ -14,6 +14,9 @@ internal sealed record RunOptions(bool IsQuick, int Rounds, IReadOnlyList<Placem
 
     public bool RepeatsNoisyRounds { get; init; } = true;
 
+    /// <summary>Whether a <see cref="IWorkloadSide.IsReusable">reusable</see> side serves all rounds of a variant, so that it warms up only once.</summary>
+    public bool KeepsProcesses { get; init; }
+
     /// <summary>The duration of a throughput measurement, or null for the default.</summary>
     public TimeSpan? ChosenWindow { get; init; }
 

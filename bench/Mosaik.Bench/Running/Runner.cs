@@ -17,6 +17,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
 
     private readonly string _runId = Guid.CreateVersion7().ToString("N");
     private readonly Dictionary<string, double> _floors = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, IWorkloadSide> _runningSides = new(StringComparer.Ordinal);
     private TimeSpan _repeatBudget = options.RepeatBudget;
 
     public void WriteEnvironment()
@@ -75,6 +76,10 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
                 rounds.Add(kept);
         }
 
+        foreach (var side in _runningSides.Values)
+            await side.StopAsync();
+        _runningSides.Clear();
+
         for (var i = 0; i < peers.Count; i++)
         {
             WriteRatio(workload, plan, peers[i].Name, rounds, i, workload.Metric, static s => s.Value, workload.Targets);
@@ -102,7 +107,7 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
                 samples.Add(sample);
             }
 
-            var (steal, reason) = noise.Stop(workload.CloseSharedProcessesAsync is null ? 0 : samples.Sum(static s => s.Resources.CpuSeconds));
+            var (steal, reason) = noise.Stop();
             if (samples.Exists(static s => s.LossPercent > 0))
                 reason = "loss";
             var elapsed = Stopwatch.GetElapsedTime(start);
@@ -132,16 +137,23 @@ internal sealed class Runner(ResultWriter writer, Summary summary, RunOptions op
         }
     }
 
-    private static async Task<Sample> RunSideAsync(IWorkloadSide side, RunPlan plan)
+    private async Task<Sample> RunSideAsync(IWorkloadSide side, RunPlan plan)
     {
         try
         {
-            await side.StartAsync(plan);
-            return await side.RunAsync(plan);
+            if (_runningSides.Remove(side.Name, out var running))
+                side = running;
+            else
+                await side.StartAsync(plan);
+            var sample = await side.RunAsync(plan);
+            if (options.KeepsProcesses && side.IsReusable && !plan.IsColdStart)
+                _runningSides.Add(side.Name, side);
+            return sample;
         }
         finally
         {
-            await side.StopAsync();
+            if (!_runningSides.ContainsKey(side.Name))
+                await side.StopAsync();
         }
     }
 

@@ -14,6 +14,8 @@ internal sealed class CacheSide(string name, string role, int processes) : IWork
 
     public string Name => name;
 
+    public bool IsReusable => true;
+
     public bool IsEncrypted => name == "mosaik";
 
     public string? UnavailableReason { get; init; }
