@@ -22,7 +22,7 @@ internal static class Cli
         replay <world> <seed> [--plan <p>] [--until <step>] [--log]
                                                                 runs one seed again
         determinism <world> [--seeds <n>] [--from <seed>]       runs each seed twice here and once in another process
-        traces <world> <from> <n>                               prints what that one compares
+        traces <world|all> <from> <n>                           prints what that one compares
         mutants plant <tree> <list> <catalogues>                plants bugs into a copy of the source (eng/mutation/run)
         mutants run <list> <known> [--seeds <n>] [--from <seed>] [--threads <t>] [--worlds <w,w>] [--record]
                                                                 in a planted build: seeds under each bug, until one shows it, first the
@@ -43,6 +43,7 @@ internal static class Cli
                 ["raft", .. var rest] => RunRaft(rest),
                 ["replay", var name, var seed, .. var rest] when Worlds.Find(name) is { } world =>
                     Replay(world, ParseSeed(seed), rest),
+                ["traces", "all", var from, var count] => Worlds.All.Max(world => Runner.PrintTraces(world, ParseSeed(from), ParseCount(count))),
                 ["traces", var name, var from, var count] when Worlds.Find(name) is { } world =>
                     Runner.PrintTraces(world, ParseSeed(from), ParseCount(count)),
                 ["mutants", "plant", var tree, var list, var catalogues] => MutantInjector.Inject(tree, list, catalogues),

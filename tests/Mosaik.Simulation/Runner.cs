@@ -19,10 +19,12 @@ internal static class Runner
         WorldTally[] worlds = [.. Worlds.All.Select(world => new WorldTally(world, from, world.SeedsAmongAll(count)))];
         WorldTally[] all = [.. worlds, .. RegressionSeeds.Tallies()];
         var replays = new int[worlds.Length];
-        // Start the determinism checks first, because each takes as long as many seeds.
-        Workers.Run(threads, worlds
-            .Select((world, i) => (Action)(() => replays[i] = CheckDeterminism(world.World, from, ReplayedSeeds)))
-            .Concat(all.SelectMany(static world => Seeds(world))));
+
+        // One other process replays all worlds, because a process per world would spend most of its time in the JIT compiler.
+        var otherTraces = new Lazy<string[]>(() => GetTracesFromOtherProcess("all", from, ReplayedSeeds));
+        Workers.Run(threads, all.SelectMany(static world => Seeds(world))
+            .Prepend(() => _ = otherTraces.Value)
+            .Concat(worlds.Select((world, i) => (Action)(() => replays[i] = CompareTraces(world.World, from, ReplayedSeeds, [.. otherTraces.Value.Skip(i * ReplayedSeeds)])))));
         foreach (var world in worlds)
             Console.WriteLine(world);
         var violations = all.Sum(static world => world.Violations);
@@ -71,9 +73,11 @@ internal static class Runner
     }
 
     /// <summary>Runs each seed twice in this process and once in another, which has different hash seeds, and compares the traces.</summary>
-    public static int CheckDeterminism(IWorld world, ulong from, int count)
+    public static int CheckDeterminism(IWorld world, ulong from, int count) =>
+        CompareTraces(world, from, count, GetTracesFromOtherProcess(world.Name, from, count));
+
+    private static int CompareTraces(IWorld world, ulong from, int count, string[] others)
     {
-        var others = TracesOfOtherProcess(world, from, count);
         for (var i = 0; i < count; i++)
         {
             var seed = from + (ulong)i;
@@ -124,14 +128,14 @@ internal static class Runner
 
     private static string TraceLine(RunResult result) => $"trace {result.TraceHash:x16}";
 
-    private static string[] TracesOfOtherProcess(IWorld world, ulong from, int count)
+    private static string[] GetTracesFromOtherProcess(string world, ulong from, int count)
     {
         var host = Environment.ProcessPath
             ?? throw new InvalidOperationException("the path of this process is unknown");
         var start = new ProcessStartInfo(host) { RedirectStandardOutput = true };
         if (Path.GetFileNameWithoutExtension(host) == "dotnet")
             start.ArgumentList.Add(typeof(Runner).Assembly.Location);
-        foreach (var argument in (string[])["traces", world.Name, $"0x{from:x}", $"{count}"])
+        foreach (var argument in (string[])["traces", world, $"0x{from:x}", $"{count}"])
             start.ArgumentList.Add(argument);
         using var process = Process.Start(start)
             ?? throw new InvalidOperationException("the second process did not start");
