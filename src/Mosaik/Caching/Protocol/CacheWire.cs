@@ -22,57 +22,57 @@ internal static class CacheWire
         try
         {
             output.Reserve(message.Writes.Sum(static record => record.Bytes));
-            output.Id(message.From);
-            output.Number(message.Clock);
-            output.Number(message.ValueCount);
-            output.Flag(message.WantsAck);
+            output.WriteId(message.From);
+            output.WriteNumber(message.Clock);
+            output.WriteNumber(message.ValueCount);
+            output.WriteFlag(message.WantsAck);
 
             // Older nodes cannot read invalidations, so the base fields report these writes as lost. An older node then treats all entries
             // that the writes may have changed as stale. The actual watermarks are sent in the extension fields.
             var hasInvalidations = message.Invalidations.Count > 0;
-            output.Watermark(hasInvalidations ? message.After : message.Lost);
-            output.Watermark(hasInvalidations ? message.After : message.Before);
-            output.Watermark(message.After);
-            output.List(message.Writers, static (ref o, status) =>
+            output.WriteWatermark(hasInvalidations ? message.After : message.Lost);
+            output.WriteWatermark(hasInvalidations ? message.After : message.Before);
+            output.WriteWatermark(message.After);
+            output.WriteList(message.Writers, static (ref o, status) =>
             {
-                o.Id(status.Id);
-                o.Watermark(status.Known);
-                o.Flag(status.IsReceiving);
+                o.WriteId(status.Id);
+                o.WriteWatermark(status.Known);
+                o.WriteFlag(status.IsReceiving);
             });
-            output.List(message.Writes, static (ref o, record) => o.Record(record));
-            output.List(message.Renewals, static (ref o, renewal) =>
+            output.WriteList(message.Writes, static (ref o, record) => o.WriteRecord(record));
+            output.WriteList(message.Renewals, static (ref o, renewal) =>
             {
                 o.Bytes(renewal.Key);
-                o.Version(renewal.Version);
+                o.WriteVersion(renewal.Version);
             });
-            output.List(message.LookupRequests, static (ref o, lookup) =>
+            output.WriteList(message.LookupRequests, static (ref o, lookup) =>
             {
-                o.Number(lookup.Id);
+                o.WriteNumber(lookup.Id);
                 o.Bytes(lookup.Key);
-                o.Timestamp(lookup.ClaimTimestamp);
+                o.WriteTimestamp(lookup.ClaimTimestamp);
             });
-            output.List(message.LookupResponses, static (ref o, response) =>
+            output.WriteList(message.LookupResponses, static (ref o, response) =>
             {
-                o.Id(response.To);
-                o.Number(response.Id);
-                o.Flag(response.IsBusy);
-                o.Flag(response.Record is not null);
+                o.WriteId(response.To);
+                o.WriteNumber(response.Id);
+                o.WriteFlag(response.IsBusy);
+                o.WriteFlag(response.Record is not null);
                 if (response.Record is { } record)
-                    o.Record(record);
+                    o.WriteRecord(record);
             });
-            output.List(message.Requests, static (ref o, request) =>
+            output.WriteList(message.Requests, static (ref o, request) =>
             {
-                o.Id(request.To);
-                o.Flag(request.IsForPage);
-                o.Number(request.Number);
+                o.WriteId(request.To);
+                o.WriteFlag(request.IsForPage);
+                o.WriteNumber(request.Number);
             });
-            output.Flag(message.Page is not null);
+            output.WriteFlag(message.Page is not null);
             if (message.Page is { } page)
             {
-                output.Id(page.To);
-                output.Number(page.Number);
-                output.Flag(page.IsLast);
-                output.List(page.Records, static (ref o, record) => o.Record(record));
+                output.WriteId(page.To);
+                output.WriteNumber(page.Number);
+                output.WriteFlag(page.IsLast);
+                output.WriteList(page.Records, static (ref o, record) => o.WriteRecord(record));
             }
 
             if (message.IsExtended)
@@ -98,24 +98,24 @@ internal static class CacheWire
         var input = new Input(bytes, values);
         message = new CacheMessage
         {
-            From = input.Id(),
+            From = input.ReadId(),
             Clock = input.Clock(),
-            ValueCount = (int)input.Number(int.MaxValue),
-            WantsAck = input.Flag(),
-            Lost = input.Watermark(),
-            Before = input.Watermark(),
-            After = input.Watermark(),
+            ValueCount = (int)input.ReadNumber(int.MaxValue),
+            WantsAck = input.ReadFlag(),
+            Lost = input.ReadWatermark(),
+            Before = input.ReadWatermark(),
+            After = input.ReadWatermark(),
         };
-        input.List(message.Writers, static (ref i) => new WriterStatus(i.Id(), i.Watermark(), i.Flag()), WriterSet.MaxWriters);
-        input.List(message.Writes, static (ref i) => i.Record());
-        input.List(message.Renewals, static (ref i) => new CacheRenewal(i.Key(), i.Version()));
-        input.List(message.LookupRequests, static (ref i) => new LookupRequest(i.Number(), i.Key(), i.Timestamp()));
-        input.List(message.LookupResponses, static (ref i) => new LookupResponse(i.Id(), i.Number(), i.Flag(), i.Flag() ? i.Record() : null));
-        input.List(message.Requests, static (ref i) => new CacheRequest(i.Id(), i.Flag(), i.Number()), WriterSet.MaxWriters + 1);
-        if (input.Flag())
+        input.ReadList(message.Writers, static (ref i) => new WriterStatus(i.ReadId(), i.ReadWatermark(), i.ReadFlag()), WriterSet.MaxWriters);
+        input.ReadList(message.Writes, static (ref i) => i.ReadRecord());
+        input.ReadList(message.Renewals, static (ref i) => new CacheRenewal(i.Key(), i.ReadVersion()));
+        input.ReadList(message.LookupRequests, static (ref i) => new LookupRequest(i.ReadNumber(), i.Key(), i.ReadTimestamp()));
+        input.ReadList(message.LookupResponses, static (ref i) => new LookupResponse(i.ReadId(), i.ReadNumber(), i.ReadFlag(), i.ReadFlag() ? i.ReadRecord() : null));
+        input.ReadList(message.Requests, static (ref i) => new CacheRequest(i.ReadId(), i.ReadFlag(), i.ReadNumber()), WriterSet.MaxWriters + 1);
+        if (input.ReadFlag())
         {
-            message.Page = new CachePage(input.Id(), input.Number(), input.Flag(), []);
-            input.List(message.Page.Records, static (ref i) => i.Record());
+            message.Page = new CachePage(input.ReadId(), input.ReadNumber(), input.ReadFlag(), []);
+            input.ReadList(message.Page.Records, static (ref i) => i.ReadRecord());
         }
 
         if (!input.IsAtEnd)
@@ -128,50 +128,50 @@ internal static class CacheWire
 
     private static void WriteExtension(ref Output output, CacheMessage message)
     {
-        output.Flag(message.OmitsWatermarks);
-        output.Flag(message.IsTransferring);
-        output.Flag(message.To != 0);
+        output.WriteFlag(message.OmitsWatermarks);
+        output.WriteFlag(message.IsTransferring);
+        output.WriteFlag(message.To != 0);
         if (message.To != 0)
         {
-            output.Id(message.To);
-            output.Timestamp(message.Echo);
+            output.WriteId(message.To);
+            output.WriteTimestamp(message.Echo);
         }
 
-        output.List(message.Invalidations, static (ref o, invalidation) =>
+        output.WriteList(message.Invalidations, static (ref o, invalidation) =>
         {
-            o.Flag(invalidation.Match == KeyMatch.Prefix);
+            o.WriteFlag(invalidation.Match == KeyMatch.Prefix);
             o.Bytes(invalidation.Pattern);
-            o.Version(invalidation.Version);
+            o.WriteVersion(invalidation.Version);
         });
         if (message.Invalidations.Count > 0)
         {
-            output.Watermark(message.Lost);
-            output.Watermark(message.Before);
+            output.WriteWatermark(message.Lost);
+            output.WriteWatermark(message.Before);
         }
 
-        output.Flag(message.Chunk is not null);
+        output.WriteFlag(message.Chunk is not null);
         if (message.Chunk is not { } chunk)
             return;
-        output.Record(chunk.Record);
-        output.Number(chunk.Offset);
-        output.Number(chunk.Length);
+        output.WriteRecord(chunk.Record);
+        output.WriteNumber(chunk.Offset);
+        output.WriteNumber(chunk.Length);
     }
 
     private static void ReadExtension(ref Input input, CacheMessage message)
     {
-        (message.IsExtended, message.OmitsWatermarks, message.IsTransferring) = (true, input.Flag(), input.Flag());
-        if (input.Flag())
-            (message.To, message.Echo) = (input.Id(), input.Timestamp());
-        input.List(
+        (message.IsExtended, message.OmitsWatermarks, message.IsTransferring) = (true, input.ReadFlag(), input.ReadFlag());
+        if (input.ReadFlag())
+            (message.To, message.Echo) = (input.ReadId(), input.ReadTimestamp());
+        input.ReadList(
             message.Invalidations,
-            static (ref i) => new CacheInvalidation(i.Flag() ? KeyMatch.Prefix : KeyMatch.Digest, i.Key(), i.Version()),
+            static (ref i) => new CacheInvalidation(i.ReadFlag() ? KeyMatch.Prefix : KeyMatch.Digest, i.Key(), i.ReadVersion()),
             CacheInvalidation.MaxPerMessage);
         if (message.Invalidations.Count > 0)
-            (message.Lost, message.Before) = (input.Watermark(), input.Watermark());
-        if (!input.Flag())
+            (message.Lost, message.Before) = (input.ReadWatermark(), input.ReadWatermark());
+        if (!input.ReadFlag())
             return;
         var chunk = message.Chunk = new CacheChunk(
-            input.Record(isChunk: true), (int)input.Number(CacheSettings.MaxValueBytes), (int)input.Number(CacheSettings.MaxValueBytes));
+            input.ReadRecord(isChunk: true), (int)input.ReadNumber(CacheSettings.MaxValueBytes), (int)input.ReadNumber(CacheSettings.MaxValueBytes));
         input.Check(chunk.Offset + (chunk.Record.Value?.Length ?? 0) <= chunk.Length);
     }
 
@@ -189,45 +189,45 @@ internal static class CacheWire
 
         public void Reserve(int bytes) => _writer.Reserve(bytes);
 
-        public void Id(ulong id) => BinaryPrimitives.WriteUInt64LittleEndian(_writer.Take(sizeof(ulong)), id);
+        public void WriteId(ulong id) => BinaryPrimitives.WriteUInt64LittleEndian(_writer.Take(sizeof(ulong)), id);
 
-        public void Number(long number) => _writer.WriteUInt64((ulong)number);
+        public void WriteNumber(long number) => _writer.WriteUInt64((ulong)number);
 
-        public void Flag(bool flag) => _writer.WriteBool(flag);
+        public void WriteFlag(bool flag) => _writer.WriteBool(flag);
 
         public void Bytes(byte[] bytes) => _writer.WriteBytes(bytes);
 
-        public void Timestamp(long timestamp) => Number(clock - timestamp);
+        public void WriteTimestamp(long timestamp) => WriteNumber(clock - timestamp);
 
-        public void Watermark(WriteWatermark mark)
+        public void WriteWatermark(WriteWatermark mark)
         {
-            Number(mark.Number);
-            Timestamp(mark.Timestamp);
+            WriteNumber(mark.Number);
+            WriteTimestamp(mark.Timestamp);
         }
 
-        public void Version(CacheVersion version)
+        public void WriteVersion(CacheVersion version)
         {
-            Timestamp(version.Timestamp);
-            Id(version.Writer);
-            Number(version.Number);
+            WriteTimestamp(version.Timestamp);
+            WriteId(version.Writer);
+            WriteNumber(version.Number);
         }
 
-        public void Record(CacheRecord record)
+        public void WriteRecord(CacheRecord record)
         {
             Bytes(record.Key);
-            Version(record.Version);
-            Flag(record.Value is not null);
+            WriteVersion(record.Version);
+            WriteFlag(record.Value is not null);
             if (record.Value is null)
                 return;
             Bytes(record.Value);
-            Number(record.Lifetime.Ticks);
-            Number(record.Sliding.Ticks);
-            Number(record.Idle.Ticks);
+            WriteNumber(record.Lifetime.Ticks);
+            WriteNumber(record.Sliding.Ticks);
+            WriteNumber(record.Idle.Ticks);
         }
 
-        public void List<T>(List<T> items, ItemWriter<T> write)
+        public void WriteList<T>(List<T> items, ItemWriter<T> write)
         {
-            Number(items.Count);
+            WriteNumber(items.Count);
             foreach (var item in items)
                 write(ref this, item);
         }
@@ -247,26 +247,26 @@ internal static class CacheWire
 
         public int RejectedValues { get; private set; }
 
-        public ulong Id() => Check(_reader.TryReadRaw(sizeof(ulong), out var id)) ? BinaryPrimitives.ReadUInt64LittleEndian(id) : 0;
+        public ulong ReadId() => Check(_reader.TryReadRaw(sizeof(ulong), out var id)) ? BinaryPrimitives.ReadUInt64LittleEndian(id) : 0;
 
-        public long Number(long max = CacheClock.MaxTimestamp) => Check(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
+        public long ReadNumber(long max = CacheClock.MaxTimestamp) => Check(_reader.TryReadUInt64(out var number) && number <= (ulong)max) ? (long)number : 0;
 
-        public bool Flag() => Check(_reader.TryReadBool(out var flag)) && flag;
+        public bool ReadFlag() => Check(_reader.TryReadBool(out var flag)) && flag;
 
-        public long Clock() => _clock = Number();
+        public long Clock() => _clock = ReadNumber();
 
-        public long Timestamp() => _clock - Number(_clock);
+        public long ReadTimestamp() => _clock - ReadNumber(_clock);
 
         public byte[] Key() => Check(_reader.TryReadBytes(CacheSettings.MaxKeyBytes, out var key)) ? key.ToArray() : [];
 
-        public WriteWatermark Watermark() => new(Number(), Timestamp());
+        public WriteWatermark ReadWatermark() => new(ReadNumber(), ReadTimestamp());
 
-        public CacheVersion Version() => new(Timestamp(), Id(), Number());
+        public CacheVersion ReadVersion() => new(ReadTimestamp(), ReadId(), ReadNumber());
 
-        public CacheRecord Record(bool isChunk = false)
+        public CacheRecord ReadRecord(bool isChunk = false)
         {
-            var withoutValue = new CacheRecord(Key(), Version());
-            if (!Flag() || !Check(_reader.TryReadBytes(CacheSettings.MaxValueBytes, out var value)))
+            var withoutValue = new CacheRecord(Key(), ReadVersion());
+            if (!ReadFlag() || !Check(_reader.TryReadBytes(CacheSettings.MaxValueBytes, out var value)))
                 return withoutValue;
             var (lifetime, sliding, idle) = (Time(), Time(), Time());
             if (values is not null && (isChunk || values.CanDecode(value)))
@@ -275,14 +275,14 @@ internal static class CacheWire
             return withoutValue;
         }
 
-        public void List<T>(List<T> items, ItemReader<T> read, int max = MaxItems)
+        public void ReadList<T>(List<T> items, ItemReader<T> read, int max = MaxItems)
         {
-            for (var left = Number(max); left > 0 && !HasFailed; left--)
+            for (var left = ReadNumber(max); left > 0 && !HasFailed; left--)
                 items.Add(read(ref this));
         }
 
         public bool Check(bool isValid) => !(HasFailed |= !isValid);
 
-        private TimeSpan Time() => TimeSpan.FromTicks(Number(CacheSettings.Forever.Ticks));
+        private TimeSpan Time() => TimeSpan.FromTicks(ReadNumber(CacheSettings.Forever.Ticks));
     }
 }

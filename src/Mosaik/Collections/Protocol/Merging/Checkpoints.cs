@@ -35,7 +35,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
         }
 
         for (var i = 0; i < _all.Count && _all[i].Index < pruned.Value; i++)
-            _all[i].SavedEntries ??= _all[i].PinnedUntil > now ? Entries(_all[i].Index, state.Revision, log) : [];
+            _all[i].SavedEntries ??= _all[i].PinnedUntil > now ? ReadEntries(_all[i].Index, state.Revision, log) : [];
         Expire(now);
     }
 
@@ -95,7 +95,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
                 continue;
             }
 
-            var entries = Entries(checkpoint.Index, shared, log, options.RetainedBytes);
+            var entries = ReadEntries(checkpoint.Index, shared, log, options.RetainedBytes);
             checkpoint.SavedEntries = checkpoint.Index + (ulong)entries.Count == shared ? [.. entries, .. following] : entries;
             kept.Add(checkpoint);
         }
@@ -120,7 +120,7 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
 
     /// <summary>Returns the entries in an index range, or null if some are no longer retained or they are too large to send.</summary>
     public LogSuffix? Suffix(ulong after, ulong last, ILogStore log) =>
-        Entries(after, last, log, LogSuffix.MaxBytes) is [_, ..] entries && after + (ulong)entries.Count == last ? new(after, entries) : null;
+        ReadEntries(after, last, log, LogSuffix.MaxBytes) is [_, ..] entries && after + (ulong)entries.Count == last ? new(after, entries) : null;
 
     /// <summary>
     /// Returns the checkpoints and entries that cover the log from an index on. There may be gaps between the ranges. The last range holds
@@ -129,14 +129,14 @@ internal sealed class Checkpoints(SnapshotSyncOptions options)
     public List<RetainedRange> From(ulong index, ILogStore log, CollectionState state)
     {
         var ranges = _all.Select((c, i) => (c.State, Next: i + 1 < _all.Count ? _all[i + 1].Index : state.Revision)).Where(c => c.Next > index);
-        return [.. ranges.Select(c => new RetainedRange(c.State, Entries(c.State.Revision, c.Next, log))).Where(r => r.End >= index), new(state, [])];
+        return [.. ranges.Select(c => new RetainedRange(c.State, ReadEntries(c.State.Revision, c.Next, log))).Where(r => r.End >= index), new(state, [])];
     }
 
     /// <summary>
     /// Returns the entries in an index range, from the log or from pinned checkpoints. The list stops at the first missing entry or at the
     /// size limit.
     /// </summary>
-    private List<LogEntry> Entries(ulong after, ulong last, ILogStore log, long maxBytes = long.MaxValue)
+    private List<LogEntry> ReadEntries(ulong after, ulong last, ILogStore log, long maxBytes = long.MaxValue)
     {
         var entries = new List<LogEntry>();
         for (var index = after + 1; index <= last && Find(index, log) is { } entry && (maxBytes -= LogSuffix.SizeOf(entry)) >= 0; index++)
